@@ -19,14 +19,14 @@ guard let order = SeedOrder(Array(CommandLine.arguments.dropFirst())) else {
 HostProcess.growHeapAtOnce()
 var failed: [UInt64] = []
 var playedCount = 0
-for seed in order.seeds {
-    say("seed \(seed): ")
+for play in order.plays {
+    say("seed \(play.seed): ")
     HostProcess.endAfter(seconds: secondsMax)
-    let result = SeedResult.of(seed, order)
+    let result = SeedResult.of(play, order)
     say(result.summary + "\n")
     if !result.details.isEmpty { say(result.details + "\n") }
     playedCount += 1
-    if !result.isFaultless { failed.append(seed) }
+    if !result.isFaultless { failed.append(play.seed) }
     if !failed.isEmpty, order.endsAtFailure { break }
 }
 let names = failed.isEmpty ? "" : ": \(failed.map(String.init).joined(separator: " "))"

@@ -94,6 +94,14 @@ struct HistoryRuleTests {
         #expect(found.rules == [.offsetsRise, .offsetsRise])
     }
 
+    @Test func `for a reader that goes back, unless its next record was given up`() {
+        history.noteRead("0/0/1", at: 1, of: place)
+        history.noteRead("0/0/0", at: 0, of: place, givenUp: 3)
+        #expect(found.rules.isEmpty)
+        history.noteRead("0/0/0", at: 0, of: place, givenUp: 1)
+        #expect(found.rules == [.offsetsRise])
+    }
+
     @Test func `for a record that was read and is another, or gone, later`() {
         history.noteRead("0/0/0", at: 0, of: place)
         judge([(0, "0/0/1")])

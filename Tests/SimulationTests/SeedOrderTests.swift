@@ -4,28 +4,26 @@ import Testing
 @Suite("The order of seeds")
 struct SeedOrderTests {
     @Test func `is the first two hundred if nothing is said`() {
-        #expect(SeedOrder([])?.seeds == Array(1...200))
+        #expect(SeedOrder([])?.plays.map(\.seed) == Array(1...200))
     }
 
     @Test func `names one seed or a range, and what is shown`() {
         let one = SeedOrder(["17", "--timeline"])
-        #expect(one?.seeds == [17])
+        #expect(one?.plays.map(\.seed) == [17])
         #expect(one?.showsTimeline == true)
         #expect(SeedOrder(["7", "--until-failure"])?.endsAtFailure == true)
         #expect(SeedOrder(["7"])?.endsAtFailure == false)
         let many = SeedOrder(["--twice", "3-9"])
-        #expect(many?.seeds == Array(3...9))
+        #expect(many?.plays.map(\.seed) == Array(3...9))
         #expect(many?.playsTwice == true)
-        #expect(many?.kind == nil)
-        #expect(SeedOrder(["--groups", "4"])?.kind == .groups)
+        #expect(many?.plays.prefix(2).map(\.kind) == [.faults, .transactions])
+        #expect(SeedOrder(["--groups", "4"])?.plays == [Play(4, .groups)])
     }
 
     @Test func `asks for larger clusters and longer faults`() {
         let order = SeedOrder(["5", "--nodes", "7", "--seconds", "60"])
-        #expect(order?.size.nodeCount == 7)
-        #expect(order?.size.faultTime == .seconds(60))
-        #expect(order?.kind == .faults)
-        #expect(SeedOrder(["5"])?.size == FaultRun.Size())
+        #expect(order?.plays == [Play(5, .faults, .init(nodeCount: 7, faultTime: .seconds(60)))])
+        #expect(SeedOrder(["5"])?.plays.first?.size == FaultRun.Size())
     }
 
     @Test(arguments: [["--nodes"], ["--nodes", "2"], ["--nodes", "x"], ["--seconds", "0"]])
@@ -43,7 +41,15 @@ struct SeedOrderTests {
     }
 
     @Test func `names all that ever failed by one word`() {
-        #expect(SeedOrder(["regressions"])?.seeds == Regressions.found.map(\.seed))
-        #expect(SeedOrder(["regressions"])?.kind == .faults)
+        let plays = SeedOrder(["regressions"])?.plays ?? []
+        #expect(plays.contains(Play(20, .faults)))
+        #expect(plays.contains(Play(1_798_287_672, .groups)))
+        #expect(plays.contains { $0.seed == 1_798_153_944 && $0.size.nodeCount == 5 })
+        #expect(SeedOrder(["regressions", "--groups"]) == nil)
+    }
+
+    @Test func `is told of a seed that failed, so that the same history comes again`() {
+        #expect(Play(17).words == ["17"])
+        for (play, _) in Regressions.found { #expect(SeedOrder(play.words)?.plays == [play]) }
     }
 }

@@ -202,7 +202,7 @@ extension Partition {
         return opened
     }
 
-    /// The log goes on where it was. The copy must not keep its name: a start refuses two logs.
+    /// The log goes on where it was. The copy must not keep its name: a start would find two logs.
     private func comeBack(from path: String?, instead moved: FutureReplica) {
         let (fileSystem, target) = (shard.node.world.fileSystem, moved.directory.path(of: name))
         do throws(FileError) {

@@ -18,7 +18,7 @@ extension Shard {
     func closeLogs(_ done: @escaping (CloseGather.Offsets, Set<DirectoryID>) -> Void) {
         isClosed = true
         let highWatermarks = offsets(.highWatermark)
-        let partitions = partitionsInOrder
+        let partitions = partitionsInOrder + twins
         for partition in partitions { partition.goOffline() }
         close(partitions[...], failed: []) { [self] failed in
             var offsets: CloseGather.Offsets = [.highWatermark: highWatermarks]

@@ -12,6 +12,7 @@ extension Shard {
         // Nothing may write behind the mark of an orderly stop.
         guard !isClosed else { return }
         image = next
+        guard chooseAmongTwins() else { return }
         if mustReconcile {
             reconcile()
         } else if delta.configs.contains(ConfigResource(.broker, ""))
@@ -224,9 +225,11 @@ extension Shard {
         // It was opened before any settings were known.
         found.log.configuration = settings(of: name.topic).log
         storage.took(found.directory)
-        partitions[found.key] = Partition(
-            key: found.key, name: name, log: found.log, directory: found.directory,
-            settings: settings(of: name.topic), highWatermark: found.highWatermark, shard: self)
+        hostUnlessTwin(
+            Partition(
+                key: found.key, name: name, log: found.log, directory: found.directory,
+                settings: settings(of: name.topic), highWatermark: found.highWatermark, shard: self)
+        )
     }
 
     private func remove(_ topic: TopicImage) {
@@ -241,7 +244,7 @@ extension Shard {
     /// and removed after `file.delete.delay.ms`.
     ///
     /// - Parameter isStray: nobody is known to have wanted that: its files stay, under a name that says so.
-    private func discard(_ partition: Partition, isStray: Bool = false) {
+    func discard(_ partition: Partition, isStray: Bool = false) {
         partition.retire()
         forgetMoves(of: partition.key)
         storage.released(partition.directory)

@@ -7,7 +7,7 @@ extension Shard {
     /// One kind of offset of every log here, by directory.
     func offsets(_ kind: OffsetCheckpoint.Kind) -> [DirectoryID: [TopicPartition: Offset]] {
         var offsets: [DirectoryID: [TopicPartition: Offset]] = [:]
-        for partition in partitions.values {
+        for partition in partitions.values + twins {
             let offset: Offset
             switch kind {
             case .highWatermark: offset = partition.highWatermark

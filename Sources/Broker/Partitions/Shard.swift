@@ -25,6 +25,8 @@ final class Shard {
     /// The metadata as last published to this loop.
     var image = MetadataImage()
     var partitions: [PartitionKey: Partition] = [:]
+    /// Replicas that were found in several directories, once for each, until the metadata is known.
+    var twins: [Partition] = []
     var sessions: FetchSessionCache
     var fetchers: [FetcherKey: ReplicaFetcher] = [:]
     /// All shards of the node by index, this one included. Set before the loops serve.
@@ -427,7 +429,7 @@ final class Shard {
 
     /// Takes the replicas of a failed directory offline.
     func goOffline(_ directory: DirectoryID) {
-        for partition in partitionsInOrder {
+        for partition in partitionsInOrder + twins {
             if partition.directory.id == directory {
                 partition.goOffline()
             } else if partition.future?.directory.id == directory {

@@ -202,27 +202,27 @@ final class LogLoading: Sendable {
         !contents.areRecoveryPointsLost && contents.recoveryPoints[name, default: .zero] == .zero
     }
 
-    /// A log that lies in two directories is one too many, and nobody here can tell which. But a topic may have been
-    /// deleted while its log was out of reach, and another have got its name: that log goes once the metadata is known.
+    /// Among logs of one name the metadata chooses (`Shard.chooseAmongTwins`), if each says which topic it is of. Else
+    /// nobody here can.
     private func twins(_ contents: [DirectoryID: LogDirectory.Contents]) -> String? {
         var places: [TopicPartition: [String]] = [:]
         for open in directories {
             for (name, path) in contents[open.handle.id]?.logs ?? [] {
-                let others = places[name] ?? []
-                places[name] = others + [path]
-                let twin = others.first { other in
-                    let (its, ours) = (
-                        open.directory.topicID(ofLogAt: other),
-                        open.directory.topicID(ofLogAt: path)
-                    )
-                    return its == nil || ours == nil || its == ours
-                }
-                guard let other = twin else { continue }
-                return "\(name) is in \(other) and in \(path): keep the one that is complete, most "
-                    + "likely that of the directory which did not fail, and move the other away"
+                let paths = places[name, default: []] + [path]
+                places[name] = paths
+                guard paths.count > 1,
+                    paths.contains(where: { open.directory.topicID(ofLogAt: $0) == nil })
+                else { continue }
+                return Self.fault(ofTwins: name, at: paths)
             }
         }
         return nil
+    }
+
+    /// What an operator is told who has to choose.
+    static func fault(ofTwins name: TopicPartition, at paths: [String]) -> String {
+        "\(name) is in \(paths.joined(separator: " and in ")): keep the one that is complete, most "
+            + "likely that of the directory which did not fail, and move the other away"
     }
 
     /// A copy without the log that it was made of is complete: the process ended between the two renames of an

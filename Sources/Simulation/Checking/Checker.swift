@@ -142,6 +142,11 @@ public final class Checker {
         metadata.key(of: place).map { partitions.committedEnd(of: $0) } ?? .zero
     }
 
+    /// The highest offset at which a log of a partition was seen to begin.
+    func highestStart(of place: TopicPartition) -> Offset {
+        metadata.key(of: place).flatMap { partitions.tracks[$0]?.committed.start } ?? .zero
+    }
+
     /// Who is in sync by the newest that the controller has committed, the leader last.
     func inSync(_ place: TopicPartition) -> [BrokerID] {
         guard let key = metadata.key(of: place), let state = partitions.tracks[key]?.newest,

@@ -120,10 +120,14 @@ public final class History {
     // MARK: Readers
 
     /// A reader was given a record.
-    public func noteRead(_ text: String, at offset: Offset, of place: TopicPartition) {
+    ///
+    /// - Parameter givenUp: below this some replica has given up the partition's records.
+    public func noteRead(
+        _ text: String, at offset: Offset, of place: TopicPartition, givenUp: Offset = .zero
+    ) {
         noteReadAgain(text, at: offset, of: place)
         guard !isVolatile else { return }
-        if let last = lastRead[place], offset <= last {
+        if let last = lastRead[place], offset <= last, last.next >= givenUp {
             report(
                 .offsetsRise,
                 "\(place): a reader was given \(offset.rawValue) after \(last.rawValue)"

@@ -76,7 +76,7 @@ public final class Workload {
         let reader = makeReader(in: rack)
         reader.onRecord = { [history, checker = cluster.checker] text, offset, place in
             checker.wasRead(offset, of: place)
-            history.noteRead(text, at: offset, of: place)
+            history.noteRead(text, at: offset, of: place, givenUp: checker.highestStart(of: place))
         }
         self.reader = reader
         reader.start()

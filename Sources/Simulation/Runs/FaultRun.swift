@@ -8,9 +8,12 @@ public final class FaultRun {
         /// Combined nodes; nil: as the seed draws it.
         public var nodeCount: Int?
         /// How long faults strike.
-        public var faultTime = Duration.seconds(15)
+        public var faultTime: Duration
 
-        public init() {}
+        public init(nodeCount: Int? = nil, faultTime: Duration = .seconds(15)) {
+            self.nodeCount = nodeCount
+            self.faultTime = faultTime
+        }
     }
 
     /// How soon after the last fault all nodes must serve.

@@ -3,8 +3,15 @@
 /// A change of what seeds draw makes other histories of them. Where a bug could be shown to a mind alone it has a
 /// test there too.
 public enum Regressions {
-    /// In the order in which they were found.
-    public static let found: [(seed: UInt64, bug: String)] = [
+    /// Each of the kind and the size in which it failed.
+    public static let found: [(play: Play, bug: String)] =
+        ofFaults.map { (Play($0.seed, .faults), $0.bug) }
+        + ofGroups.map { (Play($0.seed, .groups), $0.bug) }
+        + ofLongFaults.map { (Play($0.seed, .faults, long), $0.bug) }
+
+    private static let long = FaultRun.Size(nodeCount: 5, faultTime: .seconds(40))
+
+    private static let ofFaults: [(seed: UInt64, bug: String)] = [
         (20, "a client slept until its call's deadline once metadata had named no broker"),
         (45, "a replica whose disk was exchanged while it led last never got its place again"),
         (46, "the same"), (49, "the same"),
@@ -65,6 +72,9 @@ public enum Regressions {
             1_798_121_501,
             "the checker wanted a leader to step down whose disk hung, and two syncs in turn hung twice as long"
         ),
+    ]
+
+    private static let ofGroups: [(seed: UInt64, bug: String)] = [
         (
             1_798_135_992,
             "an instance's name went to a new member while its owner was still leaving"
@@ -77,5 +87,12 @@ public enum Regressions {
             1_798_287_672,
             "a member whose only connection was to a broker that is cut off asked it for the coordinator for ever"
         ),
+    ]
+
+    private static let ofLongFaults: [(seed: UInt64, bug: String)] = [
+        (1_798_196_374, "a log that had lost its topic's id with the power became its namesake's"),
+        (1_798_145_553, "the checker missed that a leader heard of a smaller ISR as it ended"),
+        (1_798_153_944, "a node did not start whose mended disk had the old log of a replica"),
+        (1_798_153_836, "the checker let no reader begin anew whose next record was given up"),
     ]
 }

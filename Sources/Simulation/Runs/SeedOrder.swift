@@ -1,18 +1,13 @@
 /// What the door of the simulator is asked to play: `200`, `17-400`, `--timeline`, `--twice`.
 public struct SeedOrder: Equatable, Sendable {
-    /// Seeds, in order.
-    public var seeds: [UInt64] = Array(1...200)
+    /// In order.
+    public let plays: [Play]
     /// All that happened is shown, for failed seeds and others.
     public var showsTimeline = false
     /// Each seed is played twice, and its two histories must be one.
     public var playsTwice = false
     /// The first seed that fails is the last that is played.
     public var endsAtFailure = false
-    /// What the seeds are histories of; nil: of what their numbers say.
-    public var kind: SeedKind?
-
-    /// How many nodes the clusters have, and how long faults strike them, if not as the seed draws it.
-    public var size = FaultRun.Size()
 
     public static let usage = """
         usage: simulate [SEED | FIRST-LAST | regressions] [--faults | --groups | --transactions |
@@ -40,7 +35,10 @@ public struct SeedOrder: Equatable, Sendable {
 
     /// Reads the words of a command line; nil if they say nothing sensible.
     public init?(_ words: [String]) {
-        var hasSeeds = false
+        var seeds: [UInt64]?
+        var wantsRegressions = false
+        var kind: SeedKind?
+        var size = FaultRun.Size()
         var words = words[...]
         while let word = words.popFirst() {
             switch word {
@@ -55,18 +53,21 @@ public struct SeedOrder: Equatable, Sendable {
             case "--faults", "--groups", "--transactions", "--shares", "--streams":
                 kind = SeedKind(rawValue: word)
             case "--until-failure": endsAtFailure = true
-            case "regressions" where !hasSeeds:
-                seeds = Regressions.found.map(\.seed)
-                kind = .faults
-                hasSeeds = true
+            case "regressions": wantsRegressions = true
             default:
-                guard !hasSeeds, let named = Self.range(word) else { return nil }
+                guard seeds == nil, let named = Self.range(word) else { return nil }
                 seeds = named
-                hasSeeds = true
             }
         }
         // Only these have a size.
         if size != FaultRun.Size() { kind = .faults }
+        if wantsRegressions {
+            // Each is played as it was found.
+            guard seeds == nil, kind == nil else { return nil }
+            plays = Regressions.found.map(\.play)
+        } else {
+            plays = (seeds ?? Array(1...200)).map { Play($0, kind, size) }
+        }
     }
 
     private static func number(_ word: String?, in range: ClosedRange<Int>) -> Int? {

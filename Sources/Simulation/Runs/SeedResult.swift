@@ -12,14 +12,14 @@ public struct SeedResult {
     public let details: String
 
     /// Plays a seed. Its timeline is only kept when it is wanted: a seed that fails is played again for it.
-    public static func of(_ seed: UInt64, _ order: SeedOrder) -> SeedResult {
-        let run = order.run(of: seed, records: order.showsTimeline)
+    public static func of(_ play: Play, _ order: SeedOrder) -> SeedResult {
+        let run = play.run(records: order.showsTimeline)
         run.play()
         var isFaultless = run.isFaultless
         var summary = run.summary
         var details: [String] = []
         if order.playsTwice {
-            let again = order.run(of: seed, records: false)
+            let again = play.run(records: false)
             again.play()
             if again.cluster.time.trace != run.cluster.time.trace {
                 isFaultless = false
@@ -30,16 +30,16 @@ public struct SeedResult {
         if order.showsTimeline {
             details += run.report(lines: .max)
         } else if !run.isFaultless {
-            let recorded = order.run(of: seed, records: true)
+            let recorded = play.run(records: true)
             recorded.play()
             details += recorded.report(lines: linesAround)
         }
         if !isFaultless {
-            let word = order.kind.map { "'\($0.rawValue) \(seed)'" } ?? "\(seed)"
-            details.append("play it again: make simulate SEED=\(word)")
+            let words = play.words.joined(separator: " ")
+            details.append("play it again: make simulate SEED='\(words)'")
         }
         return SeedResult(
-            seed: seed, isFaultless: isFaultless, summary: summary,
+            seed: play.seed, isFaultless: isFaultless, summary: summary,
             details: details.joined(separator: "\n"))
     }
 }

@@ -40,18 +40,3 @@ public enum SeedKind: String, Sendable {
         }
     }
 }
-
-extension SeedOrder {
-    /// A run of the kind that is asked for.
-    ///
-    /// - Parameter records: whether the timeline is kept.
-    func run(of seed: UInt64, records: Bool) -> any SeedRun {
-        switch kind ?? SeedKind(of: seed) {
-        case .faults: FaultRun(seed: seed, size, records: records)
-        case .groups: GroupRun(seed: seed, records: records)
-        case .transactions: TransactionRun(seed: seed, records: records)
-        case .shares: ShareRun(seed: seed, records: records)
-        case .streams: GroupRun(seed: seed, .streams, records: records)
-        }
-    }
-}

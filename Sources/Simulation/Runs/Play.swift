@@ -1,0 +1,36 @@
+/// All that decides a history.
+public struct Play: Equatable, Sendable {
+    public let seed: UInt64
+    public let kind: SeedKind
+    /// Counts for the kind `faults` only.
+    public let size: FaultRun.Size
+
+    /// - Parameter kind: nil for what the seed's number says.
+    public init(_ seed: UInt64, _ kind: SeedKind? = nil, _ size: FaultRun.Size = .init()) {
+        self.seed = seed
+        self.kind = kind ?? SeedKind(of: seed)
+        self.size = size
+    }
+
+    /// What a command line says to have it played.
+    public var words: [String] {
+        var words = ["\(seed)"]
+        if kind != SeedKind(of: seed) { words.append(kind.rawValue) }
+        if let count = size.nodeCount { words += ["--nodes", "\(count)"] }
+        if size.faultTime != FaultRun.Size().faultTime {
+            words += ["--seconds", "\(size.faultTime.components.seconds)"]
+        }
+        return words
+    }
+
+    /// - Parameter records: whether the timeline is kept.
+    func run(records: Bool) -> any SeedRun {
+        switch kind {
+        case .faults: FaultRun(seed: seed, size, records: records)
+        case .groups: GroupRun(seed: seed, records: records)
+        case .transactions: TransactionRun(seed: seed, records: records)
+        case .shares: ShareRun(seed: seed, records: records)
+        case .streams: GroupRun(seed: seed, .streams, records: records)
+        }
+    }
+}
