@@ -1,7 +1,9 @@
 // CRC-32C with run-time dispatch: three interleaved streams of the processor's crc32 instruction where it
 // exists, slicing-by-8 tables elsewhere. The streams hide the instruction's latency of three cycles; their
 // results are joined with a multiplication by x^(8n) in GF(2) (Gopal et al., "Fast CRC Computation for
-// iSCSI Polynomial Using CRC32 Instruction", Intel, 2011).
+// iSCSI Polynomial Using CRC32 Instruction", Intel, 2011). Where the processor multiplies whole vectors without
+// carries, a fourth stream is folded beside them, by units that the three leave idle (Gopal et al., "Fast CRC
+// Computation for Generic Polynomials Using PCLMULQDQ Instruction", Intel, 2009).
 
 #include "ccrc.h"
 
@@ -13,10 +15,15 @@
 // Bytes per stream in one interleaved step. Each step joins three streams with two shifts.
 #define LONG_STREAM 4096
 #define SHORT_STREAM 256
+// The folded stream has so many vectors under way, and is so many times as long as each other.
+#define LANES 4
+#define VECTOR 32
 
 static uint32_t slices[8][256];
 static uint32_t long_shift[4][256];
 static uint32_t short_shift[4][256];
+// What carries the low and the high word of 16 bytes over all lanes: x^(8n + 31) and x^(8n - 33) for n bytes.
+static uint64_t fold_low, fold_high;
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 
 // Linear operators on the register are 32x32 matrices of bits, given by what becomes of each single bit.
@@ -77,6 +84,8 @@ static void build_tables(void) {
             slices[k][n] = slices[0][slices[k - 1][n] & 0xff] ^ (slices[k - 1][n] >> 8);
     build_shift(long_shift, LONG_STREAM);
     build_shift(short_shift, SHORT_STREAM);
+    fold_low = shift_bytes(1, LANES * VECTOR);
+    fold_high = shift_bytes(1, LANES * VECTOR - 8);
 }
 
 uint32_t martlet_crc32c_shift(uint32_t crc, size_t count) { return shift_bytes(crc, count); }
@@ -100,7 +109,7 @@ uint32_t martlet_crc32c_table(uint32_t crc, const void *bytes, size_t count) {
 }
 
 #if defined(__x86_64__)
-#include <nmmintrin.h>
+#include <immintrin.h>
 #define HARDWARE __attribute__((target("sse4.2")))
 #define CRC8(state, byte) _mm_crc32_u8((uint32_t)(state), byte)
 #define CRC64(state, word) _mm_crc32_u64(state, word)
@@ -148,6 +157,44 @@ HARDWARE static uint64_t three_streams(
     return state;
 }
 
+#if defined(__x86_64__)
+#define FOLDING __attribute__((target("sse4.2,avx2,vpclmulqdq")))
+static int has_folding(void) { return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("vpclmulqdq"); }
+
+FOLDING static inline __m256i fold(__m256i lane, const unsigned char *onto) {
+    __m256i by = _mm256_set_epi64x(fold_high, fold_low, fold_high, fold_low);
+    return _mm256_clmulepi64_epi128(lane, by, 0x00) ^ _mm256_clmulepi64_epi128(lane, by, 0x11) ^
+           _mm256_loadu_si256((const __m256i *)onto);
+}
+
+// Each step is three long streams, and the folded one behind them.
+FOLDING static uint64_t four_streams(uint64_t state, const unsigned char **next, size_t *count) {
+    enum { STEP = (3 + LANES) * LONG_STREAM };
+    for (; *count >= STEP; *next += STEP, *count -= STEP) {
+        uint64_t second = 0, third = 0, fourth = 0;
+        __m256i lanes[LANES] = {{0}};
+        const unsigned char *at = *next, *folded = at + 3 * LONG_STREAM;
+        for (int turn = 0; turn < LONG_STREAM / VECTOR; turn++) {
+#pragma GCC unroll 4
+            for (int lane = 0; lane < LANES; lane++, at += 8, folded += VECTOR) {
+                state = CRC64(state, load(at));
+                second = CRC64(second, load(at + LONG_STREAM));
+                third = CRC64(third, load(at + 2 * LONG_STREAM));
+                lanes[lane] = fold(lanes[lane], folded);
+            }
+        }
+        // What is left in the lanes has the checksum of all that was folded.
+        for (size_t byte = 0; byte < sizeof lanes; byte += 8)
+            fourth = CRC64(fourth, load((const unsigned char *)lanes + byte));
+        state = apply_shift(long_shift, (uint32_t)state) ^ second;
+        state = apply_shift(long_shift, (uint32_t)state) ^ third;
+        for (int lane = 0; lane < LANES; lane++) state = apply_shift(long_shift, (uint32_t)state);
+        state ^= fourth;
+    }
+    return state;
+}
+#endif
+
 HARDWARE static uint32_t crc32c_hardware(uint32_t crc, const unsigned char *next, size_t count) {
     pthread_once(&once, build_tables);
     uint64_t state = crc ^ 0xffffffffu;
@@ -155,6 +202,9 @@ HARDWARE static uint32_t crc32c_hardware(uint32_t crc, const unsigned char *next
         state = CRC8(state, *next++);
         count--;
     }
+#ifdef FOLDING
+    if (has_folding()) state = four_streams(state, &next, &count);
+#endif
     state = three_streams(state, &next, &count, LONG_STREAM, long_shift);
     state = three_streams(state, &next, &count, SHORT_STREAM, short_shift);
     while (count >= 8) {

@@ -12,7 +12,7 @@ CHECKSUMS = os.path.join(HERE, "..", "..", "Sources", "CCRC")
 
 def build(directory, name, source, *more):
     path = os.path.join(directory, name)
-    subprocess.run(["cc", "-O2", os.path.join(HERE, source), *more, "-o", path], check=True)
+    subprocess.run(["cc", "-O3", os.path.join(HERE, source), *more, "-o", path], check=True)
     return path
 
 

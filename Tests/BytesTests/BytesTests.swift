@@ -72,8 +72,10 @@ struct BytesTests {
     @Test func `CRC-32C is the standard one, by hardware and by table`() {
         #expect(CRC32C.checksum(Array("123456789".utf8)) == 0xe306_9283)
         var bytes: [UInt8] = []
-        for n in 0..<20_000 { bytes.append(UInt8(truncatingIfNeeded: n &* 31 ^ (n >> 3))) }
-        for length in [0, 1, 7, 8, 9, 255, 767, 768, 769, 4096, 12_287, 12_288, 12_289, 19_999] {
+        for n in 0..<80_000 { bytes.append(UInt8(truncatingIfNeeded: n &* 31 ^ (n / 7))) }
+        // Around the steps of each way to sum.
+        let long = [12_287, 12_288, 12_289, 19_999, 28_671, 28_672, 28_679, 57_344, 79_000]
+        for length in [0, 1, 7, 8, 9, 255, 767, 768, 769, 4096] + long {
             for start in 0..<9 where start + length <= bytes.count {
                 unsafe bytes.withUnsafeBytes { all in
                     let part = unsafe UnsafeRawBufferPointer(rebasing: all[start..<start + length])
