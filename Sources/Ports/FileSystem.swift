@@ -125,6 +125,14 @@ public protocol File: AnyObject, Sendable {
     func close()
 }
 
+extension FileSystem {
+    /// Makes an empty file whose name is all that it says, durably. Blocks on the disk.
+    public func leaveMark(_ name: String, in directory: String) throws(FileError) {
+        try open("\(directory)/\(name)", .create).close()
+        try syncDirectory(directory)
+    }
+}
+
 extension File {
     public func watchDisk() {}
     public func noteChecked(_ range: Range<Int64>) {}

@@ -55,6 +55,59 @@ struct PartitionLogRecoveryTests {
         #expect(try test.readAll().count == 3)
     }
 
+    /// In a record, and in what the batch says of its end; in the middle of the segment, and as its last.
+    @Test(arguments: [70, 26], [2, 4])
+    func `loses nothing behind a bit that flipped below the recovery point`(
+        byte: Int, batch: Int
+    ) throws {
+        for isSynced in [true, false] {
+            var test = try TestLog()
+            for value in 0..<10 {
+                if value == 5 { try test.log.roll(now: 0) }
+                try test.append([value])
+                if value == (isSynced ? batch : batch - 1) { try test.checkpoint() }
+            }
+            var bytes = test.system.contents(path(Self.log))!
+            bytes[bytes.count / 5 * batch + byte] ^= 8
+            test.system.write(bytes, to: path(Self.log))
+            try test.crashAndStart(keepEverything: true)
+            let damaged = Offset(Int64(batch))
+            #expect(test.log.logEndOffset == (isSynced ? 10 : damaged))
+            #expect(test.log.opening.damageKept == (isSynced ? damaged : nil))
+            #expect(!test.log.opening.hasLostSynced)
+        }
+    }
+
+    /// The process ends at each step, before the checkpoint file has the lower recovery point.
+    @Test(arguments: 0..<24, [true, false])
+    func `does not take its own cut for a loss`(steps: Int, isPowerLost: Bool) throws {
+        var test = try makeTest()
+        try test.checkpoint()
+        test.log.recoveryPointWritten(10)
+        test.system.stepsUntilDeath = steps
+        do throws(LogError) {
+            try test.log.truncate(to: 3, now: 0)
+            try test.log.unmarkCut()
+        } catch {
+            #expect(steps < 23)
+        }
+        try test.crashAndStart(keepEverything: !isPowerLost)
+        #expect(!test.log.opening.hasLostSynced)
+    }
+
+    @Test func `knows a loss for one again once a cut is in the checkpoint file`() throws {
+        var test = try makeTest()
+        try test.checkpoint()
+        test.log.recoveryPointWritten(10)
+        try test.log.truncate(to: 3, now: 0)
+        try test.checkpoint()
+        test.log.recoveryPointWritten(3)
+        try test.log.unmarkCut()
+        test.system.write([], to: path(Self.log))
+        try test.crashAndStart(keepEverything: true)
+        #expect(test.log.opening.hasLostSynced)
+    }
+
     /// After an orderly stop nothing is checked: a damaged batch must not be believed about where it ends. Each bit of
     /// `lastOffsetDelta`; the producers' snapshot is lost too.
     @Test(arguments: 0..<32) func `passes over what a damaged batch says of its producer`(

@@ -34,6 +34,8 @@ public struct LogOpening: Hashable, Sendable {
     public var bytesCutOff = 0
     /// Why the first of them was none.
     public var fault: String?
+    /// The first damaged batch that had been synced, and so was not taken for the end of the log.
+    public var damageKept: Offset?
     /// Segments that were removed because they came after a cut, or did not follow.
     public var segmentsRemoved = 0
     /// Offsets are missing between segments that were checked, and that was believed.

@@ -80,6 +80,7 @@ extension PartitionLog {
     private func load(
         _ names: [String], _ history: LogHistory, _ now: Timestamp
     ) throws(LogError) {
+        isCutMarked = names.contains(Self.cutMark)
         let files = try sweep(names)
         try loadEpochs()
         let bases = files.filter { $0.kind == .log }.map(\.offset).sorted()
@@ -107,7 +108,7 @@ extension PartitionLog {
 
     /// No segment: a directory that was made and never written.
     private func startEmpty(at start: Offset, _ now: Timestamp) throws(LogError) {
-        opening.hasLostSynced = recoveryPointSaved > start
+        opening.hasLostSynced = recoveryPointSaved > start && !isCutMarked
         segments = [
             Segment(at: start, in: directory, on: fileSystem, isOnDisk: false, now: now)
         ]
@@ -122,7 +123,8 @@ extension PartitionLog {
 
     /// Where the log begins and ends, once its segments are known.
     private func settle(_ history: LogHistory, _ now: Timestamp) throws(LogError) {
-        opening.hasLostSynced = logEndOffset < history.recoveryPoint
+        let wasCut = isCutMarked && opening.bytesCutOff == 0
+        opening.hasLostSynced = logEndOffset < history.recoveryPoint && !wasCut
         logStartOffset = max(history.logStartOffset, segments[0].baseOffset)
         if logStartOffset > logEndOffset {
             // The start was moved, and the log behind it lost: nothing of what is left counts.

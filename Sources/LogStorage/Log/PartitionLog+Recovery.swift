@@ -8,7 +8,8 @@ extension PartitionLog {
     /// word, the others batch by batch.
     ///
     /// The first damage ends the log: what follows it cannot have been acknowledged as durable, and
-    /// an offset must not be skipped.
+    /// an offset must not be skipped. But a check begins at an entry of the index, which may lie far
+    /// below the recovery point: damage there, in a closed segment, is the scrubber's as in any other.
     ///
     /// Answers where the check began, nil if there was none.
     func openSegments(_ history: LogHistory) throws(LogError) -> Offset? {
@@ -30,11 +31,7 @@ extension PartitionLog {
             opening.wasRecovered = true
             let fileSize = try segment.resume(at: from)
             checkedFrom = checkedFrom ?? segment.nextOffset
-            guard
-                try recover(
-                    segment, upTo: fileSize, next: next,
-                    cleaned: history.areGapsBelieved ? Offset(.max) : history.cleanedUpTo)
-            else {
+            guard try recover(segment, upTo: fileSize, next: next, history) else {
                 try removeSegments(after: index)
                 break
             }
@@ -51,10 +48,18 @@ extension PartitionLog {
     /// Checks a segment from where it resumed. False if the log ends in it although there are later
     /// segments.
     private func recover(
-        _ segment: Segment, upTo fileSize: Int, next: Offset?, cleaned: Offset
+        _ segment: Segment, upTo fileSize: Int, next: Offset?, _ history: LogHistory
     ) throws(LogError) -> Bool {
         if epochs.truncateEnd(at: segment.nextOffset) { flushing.epochsChanged += 1 }
-        let checked = try segment.check(upTo: fileSize, configuration) { noteEpoch(of: $0) }
+        var checked = try segment.check(upTo: fileSize, configuration) { noteEpoch(of: $0) }
+        while case .crcMismatch? = checked.fault, let next,
+            let kept = try segment.passOverDamage(
+                upTo: fileSize, next: next, synced: history.recoveryPoint)
+        {
+            noteEpoch(of: kept)
+            opening.damageKept = opening.damageKept ?? kept.baseOffset
+            checked = try segment.check(upTo: fileSize, configuration) { noteEpoch(of: $0) }
+        }
         if checked.cutOff > 0 || next.map({ segment.nextOffset < $0 }) ?? false {
             try refuseHole(behind: segment, upTo: fileSize)
         }
@@ -64,7 +69,8 @@ extension PartitionLog {
             opening.fault = opening.fault ?? checked.fault.map { "\($0)" }
         }
         guard let next else { return true }
-        let isGap = segment.nextOffset < next && next > cleaned
+        let isGap =
+            segment.nextOffset < next && next > history.cleanedUpTo && !history.areGapsBelieved
         guard checked.cutOff == 0, segment.nextOffset <= next, !isGap else { return false }
         if segment.nextOffset < next { opening.hasGaps = true }
         let files = try segment.seal()

@@ -9,8 +9,11 @@ internal import Records
 /// A truncation lowers the recovery point. Until the lower one is in the checkpoint file, a crash
 /// could take bytes appended later for checked ones. So the owner writes the checkpoint before it
 /// appends again (`isRecoveryPointLowered`); many partitions that are truncated together share one
-/// write.
+/// write. Until then a mark in the log's directory tells a start why the log ends below its recovery
+/// point: else that is damage, and the broker no longer counts as having what it promised.
 extension PartitionLog {
+    static let cutMark = ".martlet_cut"
+
     /// Removes everything at and above `offset`. In the middle of a batch the whole batch goes.
     ///
     /// Answers whether anything was removed. Blocks on the disk for a moment where segments go.
@@ -28,6 +31,7 @@ extension PartitionLog {
             return true
         }
         try endCleaning()
+        try markCut(from: offset)
         // Segments go from the last on, so that a crash on the way leaves no gap.
         let last = segmentIndex(for: offset)
         let removed = segments.count - 1 > last
@@ -50,6 +54,7 @@ extension PartitionLog {
         precondition(offset >= .zero, "a place in a log")
         try endCleaning()
         try settleRemovals()
+        try markCut(from: logStartOffset)
         let segment = Segment(
             at: offset, in: directory, on: fileSystem, isOnDisk: false, now: now)
         // The empty segment's name is what tells a restart where the log begins: it is there before the others go, but
@@ -74,6 +79,25 @@ extension PartitionLog {
         guard isOnDisk, isDirectoryDurable else { return }
         _ = try writeEpochs(isDurable: true)
         try syncDirectory()
+    }
+
+    private func markCut(from offset: Offset) throws(LogError) {
+        guard isOnDisk, offset < recoveryPointSaved else { return }
+        isCutMarked = true
+        do throws(FileError) {
+            try fileSystem.leaveMark(Self.cutMark, in: directory)
+        } catch {
+            // A full disk must let a log be cut; a false alarm is the worst that comes of it.
+            guard error.kind == .noSpace else { throw .file(error) }
+        }
+    }
+
+    /// Takes the mark of a truncation away, if there is one and the checkpoint file has the lower recovery point.
+    public func unmarkCut() throws(LogError) {
+        guard isCutMarked, isOnDisk, !isRecoveryPointLowered else { return }
+        try removeIfPresent(PathName.join(directory, Self.cutMark))
+        isCutMarked = false
+        flushing.directoryChanges += 1
     }
 
     private func cutBookkeeping(to end: Offset) {

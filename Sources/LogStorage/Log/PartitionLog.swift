@@ -59,6 +59,8 @@ public final class PartitionLog {
     public internal(set) var recoveryPointSaved: Offset
     /// The lowest: what lies below is checked by no restart.
     public internal(set) var recoveryPointKept: Offset
+    /// The directory may hold `cutMark`.
+    var isCutMarked = false
 
     /// Everything below was compacted: what to write to the cleaner's checkpoint.
     public internal(set) var cleanedUpTo = Offset.zero

@@ -135,6 +135,23 @@ extension Segment {
         return Checked(cutOff: cutOff, fault: fault ?? scanner.fault)
     }
 
+    /// Counts the batch at which `check` has stopped, if all of it lies below `synced`: no loss of power has torn it.
+    /// Where it ends is told by what follows it, the segment at `next` if nothing else. Nil if it does not count; so a
+    /// marker, without which aborted records could pass for committed.
+    func passOverDamage(
+        upTo fileSize: Int, next: Offset, synced: Offset
+    ) throws(LogError) -> RecordBatchHeader? {
+        var scanner = BatchScanner(
+            try file(), from: size, to: fileSize, window: LogLimit.headerWindow)
+        guard let damaged = try scanner.header(), !damaged.isControl else { return nil }
+        scanner.skip(damaged)
+        let end = scanner.position == fileSize ? next : try scanner.header()?.baseOffset
+        guard let end, end > damaged.baseOffset, end <= min(synced, next) else { return nil }
+        size = scanner.position
+        nextOffset = end
+        return damaged
+    }
+
     /// Sets everything to the last indexed batch at or below `offset` that the log bears out, so
     /// that a check can begin there; to the start if there is none.
     ///
