@@ -29,6 +29,8 @@ struct FrameReader {
     private var filled = 0
     private var length = 0
     private var begun: Int?
+    /// The last frame was too long for the arena, and the next is likely so too.
+    private var wasLong = false
 
     init(_ framing: Framing) { self.framing = framing }
 
@@ -64,7 +66,7 @@ struct FrameReader {
         _ parts: UnsafeMutablePointer<iovec>, _ arena: inout ReadArena
     ) -> (count: Int32, size: Int) {
         arena.makeRoom()
-        var share = arena.room
+        var share = wasLong ? Self.arenaShareOfLarge : arena.room
         var count: Int32 = 0
         var size = 0
         if storage != nil {
@@ -150,6 +152,7 @@ struct FrameReader {
             guard claimed >= 0, claimed <= limit else {
                 throw InvalidLength(length: Int64(claimed))
             }
+            wasLong = claimed > ReadArena.blockSize
             if arrived.count - at >= claimed {
                 frames.append(arrived[at..<(at + claimed)])
                 at += claimed

@@ -9,6 +9,8 @@ extension TCPConnection {
     static let fileStepMax = 1 << 20
     /// The same where it is encrypted, and so read.
     static let encryptedStepMax = 256 << 10
+    /// What is offered to a socket that seems full: only its refusal has epoll tell of room.
+    static let fileStepMin = 32 << 10
     /// A queue of more bytes leaves in whole frames: what a step ends with waits for the next one.
     static let corkMin = 256 << 10
     /// Bytes of one connection in one flush, before others have theirs.
@@ -75,7 +77,7 @@ extension TCPConnection {
             case .bytes:
                 if let tls { sent += sendBytes(tls) } else { sent += sendBytes() }
             case .file(let file, let range):
-                let step = min(range.count, tls == nil ? Self.fileStepMax : Self.encryptedStepMax)
+                let step = fileStep(of: range.count)
                 if file.isResident(at: range.offset, count: step) {
                     if tls == nil {
                         sent += sendFile(file, at: range.offset, count: step)
@@ -83,6 +85,8 @@ extension TCPConnection {
                         readToEncrypt(file, at: range.offset, count: step)
                     }
                 } else {
+                    // The disk is asked for much at once, whatever the socket takes.
+                    let step = tls == nil ? min(range.count, Self.fileStepMax) : step
                     readFromDisk(
                         range, step, file.path, device: file.device, checked: file.noteChecked
                     ) { offset, count throws(FileError) in
@@ -97,6 +101,16 @@ extension TCPConnection {
                 }
             }
         }
+    }
+
+    /// How many of `count` bytes of a file go next. Pages that the socket does not take were looked up for nothing, so
+    /// one that has been full is asked for its room.
+    private func fileStep(of count: Int) -> Int {
+        guard tls == nil else { return min(count, Self.encryptedStepMax) }
+        let most = min(count, Self.fileStepMax)
+        guard hasBeenFull, most > Self.fileStepMin, let raw = socket?.raw else { return most }
+        let room = Int(martlet_send_room(raw))
+        return room < 0 ? most : min(most, max(room, Self.fileStepMin))
     }
 
     private func sendBytes() -> Int {
@@ -163,6 +177,7 @@ extension TCPConnection {
             queue.advanceFile(by: sent)
             return sent
         } catch {
+            hasBeenFull = error.wouldBlock
             sendFailed(error)
             return 0
         }

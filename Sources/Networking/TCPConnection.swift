@@ -69,6 +69,8 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     var isFlushPlanned = false
     var isWaitingForDisk = false
     var isCorked = false
+    /// The socket has once refused a part of a file.
+    var hasBeenFull = false
     /// The queue outlasted a flush, so the handler is told when it is empty.
     var hadToQueue = false
 

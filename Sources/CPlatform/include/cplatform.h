@@ -104,6 +104,8 @@ int martlet_set_corked(int descriptor, int is_corked);
 int martlet_set_congestion_control(int descriptor, const char *name);
 /// The pending error of a socket, as a positive number, 0 if there is none.
 int martlet_socket_error(int descriptor);
+/// About how many bytes a socket takes now.
+int64_t martlet_send_room(int descriptor);
 /// Options of TCP, named here because the header's are macros of several modules.
 int martlet_set_no_delay(int descriptor);
 int martlet_set_keep_alive(int descriptor);
