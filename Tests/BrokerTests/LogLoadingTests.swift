@@ -134,6 +134,36 @@ struct LogLoadingTests {
         #expect(disk.exists("/other/events-0"))
     }
 
+    /// Starts with two logs of one replica, and hears where the metadata has it.
+    private func startWithTwins(isr: [Int32], in directory: DirectoryID) throws -> Partition? {
+        let key = try makeTwins()
+        disk.write(
+            Array("version: 0\ntopic_id: \(key.topicID)".utf8),
+            to: "/other/events-0/partition.metadata")
+        #expect(try start().fault == nil)
+        #expect(shard.offsets(.logStart).count == 2, "both keep their rows meanwhile")
+        try shard.hear(of: "events", key.topicID, isr: isr, in: directory)
+        return shard.partitions[key]
+    }
+
+    @Test(arguments: 0...1)
+    func `may be a replica's log twice: the metadata chooses, the other is kept`(named: Int) throws
+    {
+        let (chosen, other) = (directories[named].handle, directories[1 - named].handle)
+        #expect(try startWithTwins(isr: [1], in: chosen.id)?.directory === chosen)
+        #expect(try disk.list(other.path).contains { $0.name.hasSuffix("-stray") })
+        #expect(!disk.exists("\(other.path)/events-0"))
+    }
+
+    @Test(arguments: [true, false])
+    func `may be two logs that the metadata does not name: one will do unless it is in sync`(
+        isInSync: Bool
+    ) throws {
+        let partition = try startWithTwins(isr: isInSync ? [1] : [2], in: .unassigned)
+        #expect((partition == nil) == isInSync)
+        #expect((disk.exists("/data/events-0") && disk.exists("/other/events-0")) == isInSync)
+    }
+
     @Test func `may be a log that cannot be read, and whose topic is known`() throws {
         let id = TopicID(UUID(high: 3, low: 4))
         try disk.createDirectory("/data/orders-0", withParents: false)

@@ -138,6 +138,27 @@ struct WorldTests {
         cluster.expectNoViolation()
     }
 
+    /// Seed 1798153944, by hand.
+    @Test func `has nodes that find on a mended disk the old logs of replicas that began anew`() {
+        var plan = ClusterPlan.combined(3)
+        plan.directoryCount = 2
+        let stage = Stage(4, plan)
+        let (node, admin) = (stage.cluster[2], stage.workload.admin)
+        node.disk.deadDirectories = ["/data2"]
+        for replicas in [[1, 3], [1, 3, 2]] {
+            for place in stage.workload.partitions {
+                admin.assign(replicas.map { BrokerID(Int32($0)) }, to: place)
+            }
+            #expect(stage.cluster.time.pass(atMost: .seconds(5)) { admin.isIdle })
+            stage.cluster.time.pass(.seconds(1))
+        }
+        node.disk.recover()
+        node.kill()
+        stage.finish()
+        let strays = node.disk.paths.filter { $0.contains("-stray/") }
+        #expect(!strays.isEmpty && strays.allSatisfy { $0.hasPrefix("/data2/") })
+    }
+
     /// While it is copied, the copy is refused: no directory is at fault.
     @Test func `moves a replica in which a bit flipped into another directory once it is repaired`()
         throws

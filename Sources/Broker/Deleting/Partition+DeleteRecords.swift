@@ -48,6 +48,7 @@ extension Partition {
                 shard.node.log.info(
                     "recordsDeleted", ["partition": name, "logStart": offset.rawValue])
                 shard.removeSegmentsBelowStart(of: self)
+                fetchWatches.noteChange()
                 // Those who wait for more hear the new start with the answer.
                 fetchWatches.fireFollowers()
             }

@@ -25,14 +25,8 @@ struct FetchPlan {
     var partsByShard: [(shard: Int, parts: [FetchPart])]
     /// One for each target; those of targets without a part stay as they are.
     var answers: [FetchAnswer]
-}
-
-/// How a fetch ended.
-struct FetchOutcome {
-    /// One for each target; nil if none was read, for there was nothing to tell.
-    let answers: [FetchAnswer]?
-    /// For the next fetch of the session.
-    let standing: StandingWatches?
+    /// Whether more targets may join: those that rest in the session.
+    let mayGrow: Bool
 }
 
 /// One partition of a fetch, resolved and on its way to the partition's loop.
@@ -48,7 +42,8 @@ struct FetchPart: Sendable {
 ///
 /// A round reads every partition. If that is too little, each loop gets a watch that fires on the first
 /// change past what the round saw, and the next round reads again. Rounds are numbered, so that a watch
-/// of an earlier round is recognised when it fires late. A fetch with `StandingWatches` begins by waiting.
+/// of an earlier round is recognised when it fires late. Partitions that rest in the session are no part of
+/// the rounds until they join.
 final class FetchOperation: ParkedFetch {
     private enum Phase {
         case reading(missing: Int)
@@ -61,25 +56,24 @@ final class FetchOperation: ParkedFetch {
     /// Finds the partitions, as soon as they are to be read.
     private let makePlan: () -> FetchPlan
     private var plan: FetchPlan?
-    private let finish: (FetchOutcome) -> Void
+    private let finish: ([FetchAnswer]) -> Void
     private var phase = Phase.answered
     private var round = 0
     private var isOverdue = false
     private var timer: TimerID?
-    private var watches: [(shard: Int, watch: LoopBound<FetchWatch>)] = []
-    /// When the partitions were last read.
-    private var readAt: Instant
+    private var watches: [LoopBound<FetchWatch>] = []
+    /// Targets have joined since the plan was made.
+    private var hasGrown = false
 
-    /// - Parameter finish: called once.
+    /// - Parameter finish: called once, with an answer for each target that was read.
     init(
         home: Shard, terms: FetchTerms, plan: @escaping () -> FetchPlan,
-        finish: @escaping (FetchOutcome) -> Void
+        finish: @escaping ([FetchAnswer]) -> Void
     ) {
         self.home = home
         self.terms = terms
         makePlan = plan
         self.finish = finish
-        readAt = home.loop.now
     }
 
     var isAnswered: Bool {
@@ -91,36 +85,33 @@ final class FetchOperation: ParkedFetch {
         read()
     }
 
-    /// Waits first, with what an earlier fetch has left.
-    func begin(with standing: StandingWatches) {
-        round = 1
-        readAt = standing.readAt
-        watches = standing.watches
-        beginWaiting()
-        let me = LoopBound(self, on: home.loop)
-        for (_, watch) in standing.watches {
-            watch.runGathered { watch in
-                guard !watch.resume(for: me, round: 1) else { return }
-                me.runGathered { $0.woken(round: 1) }
-            }
-        }
+    /// There is one more target.
+    func targetJoined() {
+        guard !hasGrown else { return }
+        hasGrown = true
+        if case .waiting = phase { wakeSoon() }
+    }
+
+    /// Posted: what else joins in this turn is then read in one go.
+    private func wakeSoon() {
+        LoopBound(self, on: home.loop).postGathered { [round] in $0.woken(round: round) }
     }
 
     private func read() {
         let isArrival = plan == nil
-        let plan = self.plan ?? makePlan()
-        self.plan = plan
+        if isArrival || hasGrown { plan = makePlan() }
+        hasGrown = false
+        let partsByShard = plan?.partsByShard ?? []
         round += 1
-        readAt = home.loop.now
-        guard !plan.partsByShard.isEmpty else {
+        guard !partsByShard.isEmpty else {
             decide()
             return
         }
-        phase = .reading(missing: plan.partsByShard.count)
+        phase = .reading(missing: partsByShard.count)
         let me = LoopBound(self, on: home.loop)
         let reader = terms.reader
         let limit = terms.maxBytes
-        for (shard, parts) in plan.partsByShard {
+        for (shard, parts) in partsByShard {
             home.peers[shard].runGathered { shard in
                 let results = shard.read(parts, for: reader, limit: limit, isArrival: isArrival)
                 me.runGathered { $0.gathered(results) }
@@ -138,49 +129,50 @@ final class FetchOperation: ParkedFetch {
     }
 
     private func decide() {
-        let answers = plan?.answers ?? []
-        let bytes = answers.reduce(0) { $0 + $1.recordBytes }
-        let isUrgent = answers.contains { $0.isUrgent || $0.isFull }
-        // Who asks for nothing has nothing to wait for.
-        if isOverdue || isUrgent || answers.isEmpty || bytes >= terms.minBytes {
+        if isOverdue || isEnough {
             answer()
+        } else if hasGrown {
+            read()
         } else {
             wait()
         }
     }
 
-    private func beginWaiting() {
-        phase = .waiting
-        guard timer == nil else { return }
-        // Strong: with no partition to watch, nothing else keeps a parked fetch alive.
-        timer = home.loop.arm(at: terms.deadline) { self.deadlineReached() }
+    /// Whether what was read is worth an answer.
+    private var isEnough: Bool {
+        guard let plan else { preconditionFailure("a fetch reads before it decides") }
+        // Who asks for nothing has nothing to wait for.
+        return plan.answers.isEmpty && !plan.mayGrow
+            || plan.answers.contains { $0.isUrgent || $0.isFull }
+            || plan.answers.reduce(0) { $0 + $1.recordBytes } >= terms.minBytes
     }
 
     private func wait() {
-        beginWaiting()
+        phase = .waiting
+        // Strong: with no partition to watch, nothing else keeps a parked fetch alive.
+        timer = timer ?? home.loop.arm(at: terms.deadline) { self.deadlineReached() }
         watches = []
         let me = LoopBound(self, on: home.loop)
         let round = self.round
         let reader = terms.reader
         guard let plan else { preconditionFailure("a fetch reads before it waits") }
         for (shard, parts) in plan.partsByShard {
-            let seen = parts.map { FetchSight(plan.answers[$0.index]) }
+            let seen = parts.map { plan.answers[$0.index].readableEnd }
             home.peers[shard].runGathered { shard in
                 let watch = FetchWatch(operation: me, round: round, isFollower: reader.isFollower)
                 shard.watch(parts, seen: seen, for: reader, watch)
                 let bound = LoopBound(watch, on: shard.loop)
-                let index = shard.index
-                me.runGathered { $0.watched(shard: index, by: bound, round: round) }
+                me.runGathered { $0.watched(by: bound, round: round) }
             }
         }
     }
 
-    private func watched(shard: Int, by watch: LoopBound<FetchWatch>, round: Int) {
+    private func watched(by watch: LoopBound<FetchWatch>, round: Int) {
         guard case .waiting = phase, round == self.round else {
             watch.runGathered { $0.cancel() }
             return
         }
-        watches.append((shard, watch))
+        watches.append(watch)
     }
 
     /// Something changed in a watched partition.
@@ -201,38 +193,25 @@ final class FetchOperation: ParkedFetch {
         isOverdue = true
         guard case .waiting = phase else { return }
         home.metrics.fetchExpired(isFollower: terms.reader.isFollower)
-        answer(leaving: standing)
-    }
-
-    /// What may stand for the next fetch: watches of a follower on all its partitions, with nothing to tell of them.
-    private var standing: StandingWatches? {
-        guard terms.reader.isFollower else { return nil }
-        if let plan {
-            let parts = plan.partsByShard.reduce(0) { $0 + $1.parts.count }
-            guard watches.count == plan.partsByShard.count, parts == plan.answers.count,
-                plan.answers.allSatisfy({ $0.recordBytes == 0 })
-            else { return nil }
-        }
-        return StandingWatches(reader: terms.reader, watches: watches, readAt: readAt)
+        answer()
     }
 
     func processEnded() { watches = [] }
 
     private func cancelWatches() {
-        for (_, watch) in watches { watch.runGathered { $0.cancel() } }
+        for watch in watches { watch.runGathered { $0.cancel() } }
         watches = []
     }
 
-    private func answer(leaving standing: StandingWatches? = nil) {
+    private func answer() {
         phase = .answered
-        if standing == nil { cancelWatches() }
-        watches = []
+        cancelWatches()
         if let timer { home.loop.disarm(timer) }
         timer = nil
         limitTotal()
-        let answers = plan?.answers
+        let answers = plan?.answers ?? []
         plan = nil
-        finish(FetchOutcome(answers: answers, standing: standing))
+        finish(answers)
     }
 
     /// Each loop read as if it had the whole limit. What was found first stays whole, one batch of any size
@@ -250,18 +229,5 @@ final class FetchOperation: ParkedFetch {
             isFirst = false
             room -= answers[index].recordBytes
         }
-    }
-}
-
-/// What a fetch saw of a partition.
-struct FetchSight: Sendable {
-    let readableEnd: Offset
-    let highWatermark: Offset
-    let logStartOffset: Offset
-
-    init(_ answer: FetchAnswer) {
-        readableEnd = answer.readableEnd
-        highWatermark = answer.highWatermark
-        logStartOffset = answer.logStartOffset
     }
 }

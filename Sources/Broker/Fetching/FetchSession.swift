@@ -1,6 +1,9 @@
 internal import Model
 
 /// One fetch session (KIP-227): what its client follows, so that requests and answers carry only changes.
+///
+/// A partition is *awake*, and read by each fetch, or *rests* behind a `SessionWatch`. It begins to rest only between
+/// fetches, so each fetch under way has every partition that is awake, and none twice.
 final class FetchSession {
     /// What the client was told last of a partition.
     struct Told: Equatable {
@@ -19,8 +22,16 @@ final class FetchSession {
     private(set) var targets: [FetchTarget] = []
     private(set) var told: [Told] = []
     private var positions: [FetchKey: Int] = [:]
-    /// What the last fetch has left, if it ended with nothing to tell.
-    var standing: StandingWatches?
+    /// For each partition the watch behind which it rests; nil while it is awake.
+    private var watches: [SessionWatch?] = []
+    /// Positions of those that are awake.
+    private var awake: Set<Int> = []
+    /// Fetches that are not answered yet; mostly one at most.
+    private var underWay: [FetchSessionUse] = []
+    /// Who asked last; nil before the first fetch.
+    private var reader: FetchReader?
+    /// When a fetch last read all partitions.
+    private(set) var lastWhole: Instant
     /// Where the next answer begins, so that all partitions get their turn when answers are full.
     private var cursor = 0
 
@@ -29,6 +40,7 @@ final class FetchSession {
         self.isFollower = isFollower
         self.usesTopicIDs = usesTopicIDs
         lastUsed = now
+        lastWhole = now
     }
 
     /// The epoch after this one: 2,147,483,647 is followed by 1.
@@ -37,33 +49,91 @@ final class FetchSession {
     /// Adds a partition, or changes what is asked of it.
     func update(_ target: FetchTarget) {
         if let position = positions[target.key] {
+            wake(position)
             targets[position] = target
             return
         }
         positions[target.key] = targets.count
+        awake.insert(targets.count)
         targets.append(target)
         told.append(Told())
+        watches.append(nil)
     }
 
     func forget(_ key: FetchKey) {
         guard let position = positions.removeValue(forKey: key) else { return }
         let last = targets.count - 1
+        watches[position]?.cancel()
+        awake.remove(position)
         if position != last {
+            if awake.remove(last) != nil { awake.insert(position) }
+            watches.swapAt(position, last)
             targets.swapAt(position, last)
             told.swapAt(position, last)
             positions[targets[position].key] = position
         }
         targets.removeLast()
         told.removeLast()
+        watches.removeLast()
     }
 
-    /// Positions of all partitions, the one whose turn it is first.
-    func order() -> [Int] {
-        let count = targets.count
-        guard count > 0 else { return [] }
-        let start = cursor % count
-        return Array(start..<count) + Array(0..<start)
+    /// Positions of the partitions that are awake, or of all; the one whose turn it is first.
+    func order(isWhole: Bool = false) -> [Int] {
+        let listed =
+            isWhole || awake.count == targets.count ? Array(targets.indices) : awake.sorted()
+        guard let first = listed.firstIndex(where: { $0 >= cursor }), first > 0 else {
+            return listed
+        }
+        return Array(listed[first...]) + listed[..<first]
     }
+
+    // MARK: Fetches
+
+    /// - Parameter isWhole: the fetch reads the partitions that rest too.
+    func beginFetch(by reader: FetchReader, isWhole: Bool, now: Instant) -> FetchSessionUse {
+        // What was nothing to one reader may be something to another.
+        if reader != self.reader { targets.indices.forEach(wake) }
+        let use = FetchSessionUse(self, order(isWhole: isWhole), isIncremental: self.reader != nil)
+        self.reader = reader
+        if !use.isPartial { lastWhole = now }
+        underWay.append(use)
+        return use
+    }
+
+    /// A fetch is answered. True if what it has found settled may rest: nothing else was asked since, or is being read.
+    func endFetch(_ use: FetchSessionUse) -> Bool {
+        underWay.removeAll { $0 === use }
+        return underWay.isEmpty && use.epoch == epoch
+    }
+
+    /// The session is no more. A fetch that waits in it goes on with all partitions.
+    func close() { targets.indices.forEach(wake) }
+
+    // MARK: Resting
+
+    /// The watch behind which a partition rests; nil while it is awake.
+    func watch(at position: Int) -> SessionWatch? { watches[position] }
+
+    func rest(_ position: Int, behind watch: SessionWatch) {
+        precondition(underWay.isEmpty, "a partition begins to rest between fetches")
+        precondition(watches[position] == nil, "a partition rests behind one watch")
+        watches[position] = watch
+        awake.remove(position)
+    }
+
+    /// One that was cancelled while it fired is late.
+    func fired(_ watch: SessionWatch) {
+        if let position = positions[watch.key], watches[position] === watch { wake(position) }
+    }
+
+    func wake(_ position: Int) {
+        guard let watch = watches[position].take() else { return }
+        watch.cancel()
+        awake.insert(position)
+        for use in underWay { use.woke(targets[position], at: position) }
+    }
+
+    // MARK: Answers
 
     /// The partition at `position` was the last to be given data.
     func servedLast(_ position: Int) { cursor = position + 1 }
@@ -103,10 +173,7 @@ struct FetchSessionCache {
 
     subscript(id: Int32) -> FetchSession? { sessions[id] }
 
-    mutating func remove(_ id: Int32) {
-        sessions[id]?.standing?.cancel()
-        sessions[id] = nil
-    }
+    mutating func remove(_ id: Int32) { sessions.removeValue(forKey: id)?.close() }
 
     /// Opens a session under an unused id drawn from `chance`; nil if no slot can be had.
     mutating func open(

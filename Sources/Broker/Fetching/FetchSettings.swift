@@ -13,8 +13,9 @@ struct FetchSettings: Sendable {
     /// What a follower asks for, of one partition and in all.
     let partitionMaxBytes: Int32
     let responseMaxBytes: Int32
-    /// A follower not caught up for so long leaves the ISR.
-    let lagTimeMax: Duration
+    /// How long a session leaves out partitions that rest: a sixth of `replica.lag.time.max.ms`, for a follower
+    /// counts as caught up when it was last seen to be.
+    let restMax: Duration
     /// Where this broker is, and whether consumers are sent to replicas of their rack.
     let rack: String?
     let sendsConsumersNear: Bool
@@ -25,7 +26,7 @@ struct FetchSettings: Sendable {
         receiveBufferBytes = configuration.replicaSocketReceiveBufferBytes
         partitionMaxBytes = Int32(clamping: configuration.replicaFetchMaxBytes)
         responseMaxBytes = Int32(clamping: configuration.replicaFetchResponseMaxBytes)
-        lagTimeMax = configuration.replicaLagTimeMax
+        restMax = configuration.replicaLagTimeMax / 6
         rack = configuration.rack
         sendsConsumersNear = configuration.sendsConsumersNear
     }

@@ -101,6 +101,8 @@ struct FetchAnswer: Sendable {
     var isFull = false
     /// Up to where the reader may see, at the time of reading: a change past it is worth waking for.
     var readableEnd: Offset = .none
+    /// Present if reading again would bring nothing, and do nothing, until the partition changes.
+    var settled: Settled?
 
     var recordBytes: Int { records.reduce(0) { $0 + $1.count } }
 

@@ -5,27 +5,9 @@ internal import Ports
 internal import Telemetry
 internal import WireMessages
 
-/// The partitions one fetch request is about, and the session it belongs to.
-struct FetchSessionUse {
-    /// 0 if there is none.
-    let sessionID: Int32
-    /// Whether only news are answered.
-    let isIncremental: Bool
-    let targets: [FetchTarget]
-    /// For each target its position in the session; empty without a session.
-    let positions: [Int]
-
-    /// No partition of a session.
-    static func nothing(of sessionID: Int32) -> FetchSessionUse {
-        FetchSessionUse(sessionID: sessionID, isIncremental: true, targets: [], positions: [])
-    }
-}
-
 extension Shard {
     enum SessionVerdict {
         case granted(FetchSessionUse)
-        /// The request brings no news to a session of which there was nothing to tell.
-        case quiet(FetchSessionUse, StandingWatches)
         case refused(ErrorCode)
     }
 
@@ -54,16 +36,16 @@ extension Shard {
         let asked = Self.targets(of: request, version: version)
         let isOwn = sessions[request.sessionID]?.principal == principal
         guard version >= 7, request.sessionEpoch != -1 || request.sessionID != 0 else {
-            return .granted(Self.sessionless(asked))
+            return .granted(FetchSessionUse(asked))
         }
         if request.sessionEpoch == -1 {
             if isOwn { sessions.remove(request.sessionID) }
             noteSessions()
-            return .granted(Self.sessionless(asked))
+            return .granted(FetchSessionUse(asked))
         }
         if request.sessionEpoch == 0 {
             if isOwn { sessions.remove(request.sessionID) }
-            let use = open(asked, usesTopicIDs: version >= 13, isFollower: reader.isFollower)
+            let use = open(asked, usesTopicIDs: version >= 13, by: reader)
             sessions[use.sessionID]?.principal = principal
             return .granted(use)
         }
@@ -71,23 +53,17 @@ extension Shard {
         return advance(request, asked, version: version, by: reader)
     }
 
-    private static func sessionless(_ targets: [FetchTarget]) -> FetchSessionUse {
-        FetchSessionUse(sessionID: 0, isIncremental: false, targets: targets, positions: [])
-    }
-
     private func open(
-        _ targets: [FetchTarget], usesTopicIDs: Bool, isFollower: Bool
+        _ targets: [FetchTarget], usesTopicIDs: Bool, by reader: FetchReader
     ) -> FetchSessionUse {
         guard !targets.isEmpty,
             let session = sessions.open(
-                isFollower: isFollower, usesTopicIDs: usesTopicIDs, now: loop.now,
+                isFollower: reader.isFollower, usesTopicIDs: usesTopicIDs, now: loop.now,
                 chance: { node.world.entropy.next() })
-        else { return Self.sessionless(targets) }
+        else { return FetchSessionUse(targets) }
         for target in targets { session.update(target) }
         noteSessions()
-        return FetchSessionUse(
-            sessionID: session.id, isIncremental: false, targets: session.targets,
-            positions: Array(session.targets.indices))
+        return session.beginFetch(by: reader, isWhole: true, now: loop.now)
     }
 
     private func advance(
@@ -103,13 +79,6 @@ extension Shard {
         }
         session.advanceEpoch()
         session.lastUsed = loop.now
-        if let standing = session.standing {
-            session.standing = nil
-            if mayGoOn(with: standing, request, reader) {
-                return .quiet(.nothing(of: id), standing)
-            }
-            standing.cancel()
-        }
         for topic in request.forgottenTopicsData {
             for partition in topic.partitions {
                 let reference: TopicReference =
@@ -122,40 +91,45 @@ extension Shard {
             // Nothing is left to follow: the slot is for others, and the answer tells so.
             sessions.remove(id)
             noteSessions()
-            return .granted(Self.sessionless(asked))
+            return .granted(FetchSessionUse(asked))
         }
         noteSessions()
-        return .granted(use(of: session))
+        // Who does not wait would miss a watch that is firing on another loop.
+        let isWhole =
+            request.minBytes <= 0 || request.maxWaitMs <= 0
+            || loop.now - session.lastWhole >= node.fetching.restMax
+        return .granted(session.beginFetch(by: reader, isWhole: isWhole, now: loop.now))
     }
 
-    private func use(of session: FetchSession) -> FetchSessionUse {
-        let order = session.order()
-        return FetchSessionUse(
-            sessionID: session.id, isIncremental: true,
-            targets: order.map { session.targets[$0] }, positions: order)
+    /// A fetch is answered: partitions that it has found settled rest, and others do not.
+    func endFetch(_ use: FetchSessionUse, _ answers: [FetchAnswer]) {
+        guard let session = sessions[use.sessionID], session.endFetch(use) else { return }
+        var resting: [(watch: SessionWatch, since: Settled)] = []
+        for (answer, position) in zip(answers, use.positions) {
+            let known = session.watch(at: position)
+            precondition(
+                answer.records.isEmpty || known?.isDead != false, "records wake what rests")
+            guard let settled = answer.settled else {
+                session.wake(position)
+                continue
+            }
+            guard known == nil else { continue }
+            let watch = SessionWatch(session.targets[position].key, of: session, on: peers[index])
+            session.rest(position, behind: watch)
+            resting.append((watch, settled))
+        }
+        for (owner, resting) in node.byShard(resting, \.since.partition) {
+            peers[owner].runGathered { shard in
+                for (watch, since) in resting { shard.place(watch, since) }
+            }
+        }
     }
 
-    /// All that a session follows, for a fetch in it that has to look after all; nothing if it was evicted meanwhile.
-    func use(ofSession id: Int32) -> FetchSessionUse {
-        sessions[id].map(use(of:)) ?? .nothing(of: id)
-    }
-
-    /// Whether a fetch that brings no news may wait with what the one before it has left.
-    private func mayGoOn(
-        with standing: StandingWatches, _ request: FetchRequest, _ reader: FetchReader
-    ) -> Bool {
-        let isNews = !request.topics.isEmpty || !request.forgottenTopicsData.isEmpty
-        let age = loop.now - standing.readAt
-        return !isNews && reader == standing.reader && request.minBytes > 0
-            && request.maxWaitMs > 0
-            && age < node.fetching.lagTimeMax / StandingWatches.lagShare
-    }
-
-    /// A fetch ended without anything to tell: the next one of its session may go on from there.
-    func leave(_ standing: StandingWatches, in sessionID: Int32) {
-        guard sessionID != 0, let session = sessions[sessionID] else { return standing.cancel() }
-        session.standing?.cancel()
-        session.standing = standing
+    private func place(_ watch: SessionWatch, _ since: Settled) {
+        guard let partition = partitions[since.partition],
+            partition.fetchWatches.changeCount == since.changeCount
+        else { return watch.fire() }
+        partition.fetchWatches.add(watch)
     }
 
     private func noteSessions() {

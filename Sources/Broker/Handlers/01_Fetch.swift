@@ -44,28 +44,21 @@ enum FetchHandler {
                     version: version, correlationID: scope.exchange.header.correlationID,
                     error: error, sessionID: 0, topics: [], nodes: []))
         case .granted(let use): begin(scope, use, terms)
-        case .quiet(let use, let standing): begin(scope, use, terms, after: standing)
         }
     }
 
-    /// - Parameter standing: what the session's last fetch has left, to wait with; what the session follows is
-    ///   looked up when something happens.
-    private static func begin(
-        _ scope: RequestScope, _ granted: FetchSessionUse, _ terms: FetchTerms,
-        after standing: StandingWatches? = nil
-    ) {
+    private static func begin(_ scope: RequestScope, _ use: FetchSessionUse, _ terms: FetchTerms) {
         let (exchange, shard, connection) = (scope.exchange, scope.shard, scope.connection)
         let isFollower = terms.reader.isFollower
         let access = scope.access
-        var use = granted
         let operation = FetchOperation(home: shard, terms: terms) {
-            if standing != nil { use = shard.use(ofSession: use.sessionID) }
-            return plan(use, shard, access, terms)
-        } finish: { outcome in
-            let pause = answer(exchange, shard, use, outcome, isFollower: isFollower)
+            plan(use, shard, access, terms)
+        } finish: { answers in
+            let pause = answer(exchange, shard, use, answers, isFollower: isFollower)
             connection?.mute(for: pause)
         }
-        if let standing { operation.begin(with: standing) } else { operation.begin() }
+        if use.isPartial { use.operation = operation }
+        operation.begin()
         if !operation.isAnswered { scope.connection?.park(operation) }
     }
 
@@ -74,6 +67,7 @@ enum FetchHandler {
     ) -> FetchPlan {
         var answers = [FetchAnswer](repeating: FetchAnswer(), count: use.targets.count)
         var found: [FetchPart] = []
+        found.reserveCapacity(answers.count)
         var topic: (reference: TopicReference, id: TopicID?, isAllowed: Bool)?
         for (index, target) in use.targets.enumerated() {
             // Partitions of a topic stand side by side.
@@ -100,17 +94,17 @@ enum FetchHandler {
         if let own = parts.firstIndex(where: { $0.shard == shard.index }) {
             parts.append(parts.remove(at: own))
         }
-        return FetchPlan(partsByShard: parts, answers: answers)
+        return FetchPlan(partsByShard: parts, answers: answers, mayGrow: use.isPartial)
     }
 
     /// Answers with how long the client must pause.
     private static func answer(
-        _ exchange: Exchange, _ shard: Shard, _ use: FetchSessionUse, _ outcome: FetchOutcome,
+        _ exchange: Exchange, _ shard: Shard, _ use: FetchSessionUse, _ answers: [FetchAnswer],
         isFollower: Bool
     ) -> Duration {
         var leaders = LeaderEndpoints(image: shard.image, listener: exchange.listener.name)
         var topics = AnsweredTopics()
-        for (index, answer) in (outcome.answers ?? []).enumerated() {
+        for (index, answer) in answers.enumerated() {
             let target = use.targets[index]
             guard shard.tell(answer, of: index, in: use) else { continue }
             leaders.note(answer.currentLeader)
@@ -121,9 +115,9 @@ enum FetchHandler {
             isFollower
             ? .zero
             : shard.charge(
-                (outcome.answers ?? []).reduce(0) { $0 + $1.recordBytes }, to: exchange,
+                answers.reduce(0) { $0 + $1.recordBytes }, to: exchange,
                 .consumerByteRate)
-        if let standing = outcome.standing { shard.leave(standing, in: use.sessionID) }
+        shard.endFetch(use, answers)
         let nodes = leaders.found.map {
             FetchResponseRenderer.Node(id: $0.id, host: $0.host, port: $0.port, rack: $0.rack)
         }

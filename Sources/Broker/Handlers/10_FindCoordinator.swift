@@ -34,18 +34,30 @@ enum FindCoordinatorHandler {
             return
         }
         scope.shard.whenMade(topic) { shard in
-            shard.whenLeased(unless: { false }) { _ in
+            let isElsewhere = {
+                keys(of: request, exchange).allSatisfy {
+                    leader(of: $0, in: topic, shard) != shard.nodeID
+                }
+            }
+            shard.whenLeased(unless: isElsewhere) { _ in
                 exchange.respond(response(request, exchange, shard, topic))
             }
         }
+    }
+
+    private static func keys(of request: FindCoordinatorRequest, _ exchange: Exchange) -> [String] {
+        exchange.version >= 4 ? request.coordinatorKeys : [request.key]
+    }
+
+    private static func leader(of key: String, in topic: String, _ shard: Shard) -> BrokerID? {
+        shard.image.place(of: key, in: topic).flatMap { shard.image.partition($0)?.leader }
     }
 
     private static func response(
         _ request: FindCoordinatorRequest, _ exchange: Exchange, _ shard: Shard, _ topic: String?
     ) -> FindCoordinatorResponse {
         var response = FindCoordinatorResponse()
-        let keys = exchange.version >= 4 ? request.coordinatorKeys : [request.key]
-        let found = keys.map { coordinator(of: $0, exchange, shard, topic) }
+        let found = keys(of: request, exchange).map { coordinator(of: $0, exchange, shard, topic) }
         guard exchange.version < 4 else {
             response.coordinators = found
             return response
@@ -76,8 +88,7 @@ enum FindCoordinatorHandler {
                 : "a share partition is named group:topicId:partition"
             return found
         }
-        guard let place = shard.image.place(of: key, in: topic),
-            let leader = shard.image.partition(place)?.leader,
+        guard let leader = leader(of: key, in: topic, shard),
             let endpoint = shard.image.endpoint(of: leader, on: exchange.listener.name)
         else {
             found.errorCode = .coordinatorNotAvailable

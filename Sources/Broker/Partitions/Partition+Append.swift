@@ -111,7 +111,7 @@ extension Partition {
                 outcome.baseOffset = result.firstOffset
                 outcome.logAppendTime = result.logAppendTime
                 outcome.logStartOffset = result.logStartOffset
-                newest = NewestBatch(
+                newest = shard.newestBatches.keep(
                     batch.bytes, result.firstOffset..<result.lastOffset.next, epoch: epoch)
                 appendedAsLeader(bytes: result.bytes, records: Int(batch.header.recordCount))
                 return .appended(outcome, requiredOffset: result.lastOffset.next)

@@ -56,6 +56,7 @@ extension Partition {
             // What the leader has given up was committed.
             if follower?.logStartAdvanced(to: offset) == true { highWatermarkMoved() }
         }
+        fetchWatches.noteChange()
         syncIfNeeded()
     }
 
@@ -65,6 +66,7 @@ extension Partition {
         guard logStart > log.logStartOffset, logStart <= highWatermark else { return }
         do throws(LogError) {
             try log.advanceLogStart(to: logStart)
+            fetchWatches.noteChange()
             shard.removeSegmentsBelowStart(of: self)
         } catch {
             storageFailed(error)

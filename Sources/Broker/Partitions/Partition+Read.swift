@@ -47,12 +47,20 @@ extension Partition {
         }
     }
 
-    /// Whether the next fetch of a follower, if nothing happens, need not look at this partition: it is in sync, knows
-    /// all there is to know, and is refused nothing.
-    func isSettled(for reader: FetchReader, _ seen: FetchSight) -> Bool {
-        guard case .follower(let id, _) = reader, let leader, holes.isEmpty else { return false }
-        return leader.inSyncReplicas.contains(id) && highWatermark == seen.highWatermark
-            && log.logStartOffset == seen.logStartOffset
+    /// Present if the reader's next fetch, if nothing happens, need not look at this partition: it has all that it may
+    /// see and is refused nothing; a follower is in sync, and its promise is counted.
+    func settled(
+        after answer: FetchAnswer, to target: FetchTarget, of reader: FetchReader
+    ) -> Settled? {
+        guard target.fetchOffset == answer.readableEnd, !answer.isUrgent, holes.isEmpty else {
+            return nil
+        }
+        if case .follower(let id, _) = reader {
+            guard leader?.inSyncReplicas.contains(id) == true,
+                leader?.acknowledgedEnd(of: id) == target.fetchOffset
+            else { return nil }
+        }
+        return Settled(partition: key, changeCount: fetchWatches.changeCount)
     }
 
     /// A follower's fetch is its acknowledgement of everything below its fetch offset. Nil if it counts.
@@ -172,8 +180,10 @@ extension Partition {
     /// Nil where there is damage: the reader asks again when it was looked at.
     func pieces(of slice: LogSlice) throws(LogError) -> [OutgoingPiece]? {
         guard !slice.isEmpty else { return [] }
-        if let newest, let leader, newest.isAll(of: slice, in: leader.leaderEpoch) {
-            return [.bytes(newest.bytes)]
+        if let epoch = leader?.leaderEpoch,
+            let bytes = shard.newestBatches.bytes(newest, ifAllOf: slice, in: epoch)
+        {
+            return [.bytes(bytes)]
         }
         let check = check(from: slice.start.offset)
         guard slice.count <= Self.copiedRunMax else { return slice.piece(check).map { [$0] } ?? [] }

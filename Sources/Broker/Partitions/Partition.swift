@@ -36,7 +36,7 @@ final class Partition {
     /// Present in a follower's role only.
     var follower: FollowerReplica?
     /// Present after an append of a few records, in the leader's role.
-    var newest: NewestBatch?
+    var newest: NewestBatches.Ticket?
     /// Kept while the replica has no role.
     private var idleHighWatermark: Offset
 

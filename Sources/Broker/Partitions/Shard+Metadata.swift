@@ -225,11 +225,10 @@ extension Shard {
         // It was opened before any settings were known.
         found.log.configuration = settings(of: name.topic).log
         storage.took(found.directory)
-        hostUnlessTwin(
-            Partition(
-                key: found.key, name: name, log: found.log, directory: found.directory,
-                settings: settings(of: name.topic), highWatermark: found.highWatermark, shard: self)
-        )
+        let partition = Partition(
+            key: found.key, name: name, log: found.log, directory: found.directory,
+            settings: settings(of: name.topic), highWatermark: found.highWatermark, shard: self)
+        if found.isTwin { twins.append(partition) } else { partitions[found.key] = partition }
     }
 
     private func remove(_ topic: TopicImage) {

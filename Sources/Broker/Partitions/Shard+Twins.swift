@@ -6,19 +6,9 @@ internal import Ports
 /// Logs of one replica in several directories.
 ///
 /// A replica is taken from a broker while its disk has failed, and given back: it begins anew on another disk, and the
-/// first still has the old log when it works again. Neither log tells which one the broker has made its promises of. The
-/// metadata does (KIP-858), so both wait for it.
+/// first still has the old log when it works again. Neither log tells which one the broker has made its promises of.
+/// The metadata does (KIP-858), so both wait for it.
 extension Shard {
-    /// Takes on a replica that was found at the start, unless it was found before.
-    func hostUnlessTwin(_ partition: Partition) {
-        if let first = partitions.removeValue(forKey: partition.key) { twins.append(first) }
-        if twins.contains(where: { $0.key == partition.key }) {
-            twins.append(partition)
-        } else {
-            partitions[partition.key] = partition
-        }
-    }
-
     /// Of each replica one log goes on, and the others are kept as strays. False if only an operator can tell which:
     /// the node ends.
     func chooseAmongTwins() -> Bool {
@@ -38,6 +28,8 @@ extension Shard {
     }
 
     private func choice(among logs: [Partition], by state: PartitionImage?) -> Partition? {
+        // Its namesake is of another topic.
+        guard logs.count > 1 else { return logs.first }
         let told = state?.directory(on: nodeID)
         if let named = logs.first(where: { $0.directory.id == told }) { return named }
         // The process ended before the controller had heard where. Any log will do for a replica that nobody counts

@@ -35,6 +35,11 @@ extension Shard {
             guard !partition.directory.mayInherit(partition.name) else { continue }
             partition.log.recoveryPointWritten(point)
             if waited, !partition.log.isRecoveryPointLowered { fetchAgain(partition) }
+            do throws(LogError) {
+                try partition.log.unmarkCut()
+            } catch {
+                partition.storageFailed(error)
+            }
         }
     }
 
@@ -92,6 +97,7 @@ extension Shard {
                 "partition": partition.name, "files": removal.count,
                 "logStart": partition.log.logStartOffset.rawValue,
             ])
+        partition.fetchWatches.noteChange()
         remove(removal, of: partition)
     }
 

@@ -25,7 +25,7 @@ final class Shard {
     /// The metadata as last published to this loop.
     var image = MetadataImage()
     var partitions: [PartitionKey: Partition] = [:]
-    /// Replicas that were found in several directories, once for each, until the metadata is known.
+    /// Logs whose name was found in several directories, until the metadata is known.
     var twins: [Partition] = []
     var sessions: FetchSessionCache
     var fetchers: [FetcherKey: ReplicaFetcher] = [:]
@@ -50,6 +50,7 @@ final class Shard {
     private static let fetchMaxBytesName = "fetch.max.bytes"
     let storage: BrokerStorage
     var largeBatches = LargeBatches()
+    var newestBatches = NewestBatches()
     /// Those whose settings changed with the metadata that is being taken up.
     var partitionsWithNewSettings: [Partition] = []
     /// The metadata begins anew, at the start or with a snapshot: replicas that it no longer names must go.
@@ -276,9 +277,10 @@ final class Shard {
                 results.append((part.index, absence(of: part.key)))
                 continue
             }
-            let answer = partition.read(
+            var answer = partition.read(
                 part.target, for: reader, limit: max(room, 0), takesOversized: isEmpty,
                 isArrival: isArrival)
+            answer.settled = partition.settled(after: answer, to: part.target, of: reader)
             if !answer.records.isEmpty { isEmpty = false }
             if answer.isFailure { metrics.fetchFailed(topic: partition.name.topic) }
             room -= answer.recordBytes
@@ -287,21 +289,20 @@ final class Shard {
         return results
     }
 
-    /// Parks a fetch: `watch` fires on the first change past what was `seen`, at once if there was one already.
+    /// Parks a fetch: `watch` fires on the first change past the ends `seen`, at once if there was one already.
     func watch(
-        _ parts: [FetchPart], seen: [FetchSight], for reader: FetchReader, _ watch: FetchWatch
+        _ parts: [FetchPart], seen: [Offset], for reader: FetchReader, _ watch: FetchWatch
     ) {
         for (part, seen) in zip(parts, seen) {
             guard let partition = partitions[part.key],
                 partition.serves(reader),
-                partition.readableEnd(for: reader) == seen.readableEnd,
+                partition.readableEnd(for: reader) == seen,
                 !part.target.lacks(partition.highWatermark)
             else {
                 watch.fire()
                 return
             }
             if part.target.knownHighWatermark != Offset(.max) { watch.heedsHighWatermark = true }
-            if !partition.isSettled(for: reader, seen) { watch.noteChange() }
             partition.fetchWatches.add(watch)
         }
     }

@@ -2,17 +2,13 @@ internal import Model
 internal import Ports
 
 /// A parked fetch's interest in the partitions of one loop. Fires at most once, then is dead.
-///
-/// That of a follower may outlive its fetch, and stand for the next one of the session (`StandingWatches`).
 final class FetchWatch {
     /// Nil once it is dead: partitions keep dead watches for a while, and must not keep what was answered.
     private var operation: LoopBound<FetchOperation>?
-    private var round: Int
+    private let round: Int
     let isFollower: Bool
     /// Whether it hears of a moved high watermark.
     var heedsHighWatermark: Bool
-    /// Something changed that is no reason to wake the fetch, but that the next one must tell, or find.
-    private(set) var isStale = false
 
     init(operation: LoopBound<FetchOperation>, round: Int, isFollower: Bool) {
         self.operation = operation
@@ -33,63 +29,72 @@ final class FetchWatch {
 
     /// The fetch was answered.
     func cancel() { operation = nil }
-
-    func noteChange() { isStale = true }
-
-    /// Watches for another fetch from now on. False if something has changed since it began.
-    func resume(for operation: LoopBound<FetchOperation>, round: Int) -> Bool {
-        guard !isDead, !isStale else {
-            cancel()
-            return false
-        }
-        self.operation = operation
-        self.round = round
-        return true
-    }
 }
 
-/// The parked fetches that a partition must wake.
+/// The parked fetches, and the sessions in which it rests, that a partition must wake.
 struct WatchList {
-    private var watches: [FetchWatch] = []
-    /// Dead watches are cleared away when the list has grown to this.
-    private var sweepAt = 16
+    private var fetches = Watches<FetchWatch>()
+    private var sessions = Watches<SessionWatch>()
+    /// How often something has happened that a reader may want to know.
+    private(set) var changeCount = 0
 
-    mutating func add(_ watch: FetchWatch) {
-        if watches.count >= sweepAt {
-            watches.removeAll { $0.isDead }
-            sweepAt = max(16, watches.count * 2)
-        }
-        watches.append(watch)
-    }
+    mutating func add(_ watch: FetchWatch) { fetches.add(watch) }
+
+    mutating func add(_ watch: SessionWatch) { sessions.add(watch) }
 
     /// New records at the log's end.
-    mutating func fireFollowers() { fire { $0.isFollower } }
+    mutating func fireFollowers() {
+        changeCount += 1
+        sessions.fire { $0.isFollower }
+        fetches.fire { $0.isFollower }
+    }
 
     /// A moved high watermark.
     mutating func fireForHighWatermark() {
         noteChange()
-        fire { $0.heedsHighWatermark }
+        fetches.fire { $0.heedsHighWatermark }
     }
 
-    /// Something else that a follower's next fetch must look at.
-    func noteChange() {
-        for watch in watches { watch.noteChange() }
+    /// Something else that is no reason to answer a fetch, but that the next one must look at.
+    mutating func noteChange() {
+        changeCount += 1
+        sessions.fire { _ in true }
     }
 
-    mutating func fireAll() { fire { _ in true } }
+    mutating func fireAll() {
+        noteChange()
+        fetches.fire { _ in true }
+    }
+}
 
-    private mutating func fire(_ isMeant: (FetchWatch) -> Bool) {
-        guard !watches.isEmpty else { return }
-        var kept = 0
-        for index in watches.indices {
-            let watch = watches[index]
-            if isMeant(watch) {
-                watch.fire()
-            } else if !watch.isDead {
-                watches[kept] = watch
-                kept += 1
-            }
+/// Fires once, unless it is dead before.
+private protocol Watch: AnyObject {
+    var isDead: Bool { get }
+    func fire()
+}
+
+extension FetchWatch: Watch {}
+extension SessionWatch: Watch {}
+
+/// Watches in the order of their coming.
+private struct Watches<Element: Watch> {
+    private static var sweepMin: Int { 8 }
+
+    private var list: [Element] = []
+    /// Dead watches are cleared away when the list has grown to this.
+    private var sweepAt = sweepMin
+
+    mutating func add(_ watch: Element) {
+        if list.count >= sweepAt {
+            list.removeAll { $0.isDead }
+            sweepAt = max(Self.sweepMin, list.count * 2)
         }
-        watches.removeLast(watches.count - kept)
+        list.append(watch)
+    }
+
+    mutating func fire(_ isMeant: (Element) -> Bool) {
+        guard !list.isEmpty else { return }
+        for watch in list where isMeant(watch) { watch.fire() }
+        list.removeAll { $0.isDead }
     }
 }

@@ -25,10 +25,7 @@ struct ForgottenMark: Sendable {
     var isThere: Bool { fileSystem.exists(path) }
 
     /// Blocks on the disk.
-    func write() throws(FileError) {
-        try fileSystem.open(path, .create).close()
-        try fileSystem.syncDirectory(directory)
-    }
+    func write() throws(FileError) { try fileSystem.leaveMark(Self.name, in: directory) }
 
     /// It may come back after a loss of power, and go then.
     func remove() throws(FileError) { try fileSystem.remove(path) }

@@ -126,6 +126,9 @@ final class DirectoryLoad: Sendable {
     private func noteRecovery(of opened: PartitionLog, _ name: TopicPartition) {
         state.withLock { $0.recovered += 1 }
         let opening = opened.opening
+        if let offset = opening.damageKept {
+            log.warn("damagedBatchKept", ["partition": name, "offset": offset.rawValue])
+        }
         // Thousands of whole logs are told as a number.
         guard opening.bytesCutOff > 0 || opening.segmentsRemoved > 0 else { return }
         log.info(

@@ -24,6 +24,8 @@ final class LogLoading: Sendable {
 
     private struct State {
         var contents: [DirectoryID: LogDirectory.Contents] = [:]
+        /// Names of logs that lie in several directories.
+        var twins: Set<TopicPartition> = []
         var missing: Int
         var fault: String?
         /// A log has lost what was synced.
@@ -204,19 +206,20 @@ final class LogLoading: Sendable {
 
     /// Among logs of one name the metadata chooses (`Shard.chooseAmongTwins`), if each says which topic it is of. Else
     /// nobody here can.
-    private func twins(_ contents: [DirectoryID: LogDirectory.Contents]) -> String? {
+    private func noteTwins(_ contents: [DirectoryID: LogDirectory.Contents]) {
         var places: [TopicPartition: [String]] = [:]
         for open in directories {
             for (name, path) in contents[open.handle.id]?.logs ?? [] {
                 let paths = places[name, default: []] + [path]
                 places[name] = paths
-                guard paths.count > 1,
-                    paths.contains(where: { open.directory.topicID(ofLogAt: $0) == nil })
-                else { continue }
-                return Self.fault(ofTwins: name, at: paths)
+                guard paths.count > 1 else { continue }
+                let isNameless = paths.contains { open.directory.topicID(ofLogAt: $0) == nil }
+                state.withLock { state in
+                    state.twins.insert(name)
+                    if isNameless { state.fault = Self.fault(ofTwins: name, at: paths) }
+                }
             }
         }
-        return nil
     }
 
     /// What an operator is told who has to choose.
@@ -277,7 +280,7 @@ final class LogLoading: Sendable {
         noteMoved(&contents)
         let all = contents
         state.withLock { $0.contents = all }
-        if let fault = twins(contents) { state.withLock { $0.fault = fault } }
+        noteTwins(contents)
         let isFaulty = state.withLock { $0.fault != nil }
         for (open, load) in zip(directories, loads) {
             guard let found = contents[open.handle.id], !isFaulty else {
@@ -321,7 +324,8 @@ final class LogLoading: Sendable {
         handOver(
             FoundLog(
                 key: key, log: opened, directory: handle,
-                highWatermark: contents.highWatermarks[name] ?? .zero))
+                highWatermark: contents.highWatermarks[name] ?? .zero,
+                isTwin: state.withLock { $0.twins.contains(name) }))
     }
 
     /// Nothing tells which topic a log is of. One that was never synced may be of a topic that is gone, while another

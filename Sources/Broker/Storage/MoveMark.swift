@@ -32,14 +32,12 @@ struct MoveMark: Hashable, Sendable {
             PartitionKey(TopicID(topic), partition), to: DirectoryID(target), from: left)
     }
 
-    private var path: String {
-        "\(left)/\(Self.prefix).\(key.topicID).\(key.partition).\(target)"
-    }
+    private var name: String { "\(Self.prefix).\(key.topicID).\(key.partition).\(target)" }
+    private var path: String { "\(left)/\(name)" }
 
     /// Blocks on the disk.
     func write(on fileSystem: any FileSystem) throws(FileError) {
-        try fileSystem.open(path, .create).close()
-        try fileSystem.syncDirectory(left)
+        try fileSystem.leaveMark(name, in: left)
     }
 
     /// It may come back after a loss of power, and go then.

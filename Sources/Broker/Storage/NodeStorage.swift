@@ -14,6 +14,8 @@ struct FoundLog {
     let highWatermark: Offset
     /// A copy on its way into `directory`, of a log in another.
     var isFuture = false
+    /// Another directory has a log of that name too.
+    var isTwin = false
 }
 
 /// What of the node's directories is opened before the loops run: the metadata log, and what formatting laid down. The

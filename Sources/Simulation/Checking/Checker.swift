@@ -295,6 +295,8 @@ public final class Checker {
     /// Where what is committed ends, if that is not beyond `offset`.
     private func missedEnd(_ offset: Offset, of place: TopicPartition) -> Offset? {
         guard let key = metadata.key(of: place), !partitions.isVolatile(key) else { return nil }
+        // A leader commits until it hears that its topic is deleted, and is not followed any more.
+        guard partitions.tracks[key]?.isDeleted != true else { return nil }
         let end = partitions.committedEnd(of: key)
         return end <= offset ? end : nil
     }

@@ -91,8 +91,9 @@ public enum Rule: String, CaseIterable, Sendable {
     case producerIDsAreUnique
     /// Records of an idempotent producer are there once, and in the order of sending.
     case onceAndInOrder
-    /// A reader's offsets rise, unless what it was to read next has been given up: it then asks where the log begins, and
-    /// that may be earlier again at another leader, or after a loss of power. Retention is each replica's own, as in Kafka.
+    /// A reader's offsets rise, unless what it was to read next has been given up: it then asks where the log begins,
+    /// and that may be earlier again at another leader, or after a loss of power. Retention is each replica's own, as
+    /// in Kafka.
     case offsetsRise
     /// What was read at an offset is read there again, and never vanishes (R9).
     case readsAreConsistent

@@ -23,7 +23,11 @@ public enum Regressions {
         (174, "the same, of the quorum"), (177, "a lease outlived a fence, behind a slow link"),
         (99, "a leader committed without an eligible replica, by a minimum of before"),
         (217, "a broker never learned where a controller was that it knew by name at its start"),
-        (297, "the checker learned late that a follower need not sync any more"),
+        (
+            297,
+            "the checker learned late that a follower need not sync any more; "
+                + "a start took a truncation for damage, and its broker lost its eligibility"
+        ),
         (748, "the checker took for committed in an epoch what is of it and was committed later"),
         (114, "the checker believed what a damaged batch says of its own end"),
         (150, "a damaged batch took the directory offline into which its replica was moved"),
@@ -40,7 +44,11 @@ public enum Regressions {
             123,
             "batches below the start of a log were taken for damaged, and what follows them was refused"
         ), (153, "the same"),
-        (6, "the checker compared what lies below the start of a log"),
+        (
+            6,
+            "the checker compared what lies below the start of a log; "
+                + "a recovery cut a log at a bit that had flipped below the recovery point"
+        ),
         (78, "a deleted topic's log on a dead disk was taken for a second one of its namesake"),
         (339, "the checker missed that a leader counts on a replica that has just been removed"),
         (

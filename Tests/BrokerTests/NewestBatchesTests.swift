@@ -1,0 +1,30 @@
+import Bytes
+import LogStorage
+import Model
+import TestSupport
+import Testing
+
+@testable import Broker
+
+@Suite("A loop's newest batches")
+struct NewestBatchesTests {
+    @Test func `are had in their epoch, until others have taken their place`() throws {
+        let replica = try VirtualReplica(1)
+        let slice = try replica.partition.log.read(
+            from: 0, upTo: 1, maxBytes: 1_000, minOneBatch: true)
+        let (own, other) = (try slice.load(), try VirtualReplica.batch(of: 1, from: 9))
+        var batches = NewestBatches()
+        let ticket = batches.keep(own, 0..<1, epoch: 0)
+        for _ in 1..<NewestBatches.countMax { _ = batches.keep(other, 0..<1, epoch: 0) }
+        #expect(batches.bytes(ticket, ifAllOf: slice, in: 0) == own)
+        #expect(batches.bytes(ticket, ifAllOf: slice, in: 1) == nil)
+        _ = batches.keep(other, 0..<1, epoch: 0)
+        #expect(batches.bytes(ticket, ifAllOf: slice, in: 0) == nil)
+    }
+
+    @Test func `are small`() throws {
+        var batches = NewestBatches()
+        let ticket = batches.keep(try VirtualReplica.batch(of: 1_000, from: 0), 0..<1_000, epoch: 0)
+        #expect(ticket == nil)
+    }
+}
