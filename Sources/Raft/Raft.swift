@@ -143,6 +143,17 @@ public struct Raft: Sendable {
 
     public var isLeader: Bool { role.name == .leader }
 
+    /// Whether this replica leads, and a majority has fetched so lately that it will not miss a leader for another
+    /// quarter of the fetch timeout.
+    public func isFollowed(at now: Instant) -> Bool {
+        guard case .leader(let state) = role else { return false }
+        let since = now - configuration.fetchTimeout * 3 / 4
+        let following = voters.voters.count { voter in
+            voter.key.id == leader || state.progress(of: voter).map { $0.lastFetch > since } == true
+        }
+        return following >= voters.majority
+    }
+
     /// Who leads the present term, as far as is known.
     public var leadership: LeaderAndTerm { LeaderAndTerm(leader: leader, term: term) }
 

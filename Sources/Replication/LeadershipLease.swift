@@ -11,7 +11,8 @@ public import Model
 ///   knowing: then its voters have heard nothing of it for the quorum's fetch timeout, after `idleMax` at the
 ///   latest it waits for a commit that does not come and answers no more, and its successor waits
 ///   `activationGrace` for this broker. `leaseMax` is what these leave. One that resigned has a successor at once,
-///   which waits until nothing that it answered is worth anything.
+///   which waits until nothing that it answered is worth anything. One whose disk takes no record answers only
+///   while a majority fetches from it.
 /// - *The heartbeat connection broke*: if the controller saw it too, it fences `connectionGrace` later. If it broke
 ///   there and not here, the controller waits for the end of what the last heartbeat that it heard is worth.
 /// - *The controller's process is gone* (its port refuses): only a new one can fence, `activationGrace` after

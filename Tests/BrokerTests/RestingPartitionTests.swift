@@ -20,6 +20,7 @@ struct RestingPartitionTests {
         let unsentByteCount = 0
         /// What its next fetch is like.
         var request = FetchRequest()
+        var lastEpoch: Int32 = -1
         private var connection: ClientConnection?
         private var heard: [UInt8] = []
 
@@ -45,7 +46,7 @@ struct RestingPartitionTests {
             topic.partitions = news.map { number in
                 var asked = FetchRequest.FetchPartition()
                 (asked.partition, asked.fetchOffset) = (number, offset)
-                asked.partitionMaxBytes = 10_000
+                (asked.partitionMaxBytes, asked.lastFetchedEpoch) = (10_000, lastEpoch)
                 return asked
             }
             (request.topics, request.forgottenTopicsData) = ([topic], [forgotten])
@@ -200,6 +201,23 @@ struct RestingPartitionTests {
         shard.sessions.remove(reader.request.sessionID)
         try write(to: 7)
         #expect(try reader.served() == [7])
+    }
+
+    /// Seed 1362: the follower has cut its log, and may not say so before its checkpoint is written.
+    @Test func `one that has diverged promises nothing when the place of that is deleted`() throws {
+        let reader = try open(replica: 2)
+        let partition = try partition(7)
+        partition.apply(
+            AssignedState(
+                leader: 1, leaderEpoch: 1, partitionEpoch: PartitionEpoch(1), replicas: [1, 2],
+                inSyncReplicas: [1]))
+        try write(to: 7)
+        reader.lastEpoch = 0
+        try reader.fetch([7], from: 1)
+        #expect(try reader.answer()?.map(\.divergingEpoch.endOffset) == [0])
+        try partition.log.advanceLogStart(to: 1)
+        try reader.fetch()
+        #expect(partition.leader?.acknowledgedEnd(of: 2) == nil)
     }
 
     @Test func `none rests for a follower that is not in sync`() throws {

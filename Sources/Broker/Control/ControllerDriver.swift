@@ -27,6 +27,8 @@ final class ControllerDriver {
     weak var records: (any RecordLog)?
     private var controller: Controller
     private var term: Term?
+    /// The log took nothing the last time: its disk is full.
+    private var isUnwritable = false
     private var parked = ParkedAnswers()
     private var deadlineTimer: (id: TimerID, at: Instant)?
     private var parkedTimer: (id: TimerID, at: Instant)?
@@ -91,6 +93,7 @@ extension ControllerDriver {
     func leadershipActive(in term: Term, after predecessor: LeaderEnd? = nil) {
         guard !controller.isActive else { return }
         self.term = term
+        isUnwritable = false
         let first = controller.becomeActive(term: term, now: loop.now, bootstrap: bootstrap)
         log.info("controllerActive", ["term": term.rawValue, "firstRecords": first.count])
         metrics.activityChanged(controller)
@@ -131,7 +134,11 @@ extension ControllerDriver {
         guard let term,
             let last = records?.append(decision.records, versions: versions, in: term),
             controller.isActive, self.term == term
-        else { throw Self.notController }
+        else {
+            isUnwritable = true
+            throw Self.notController
+        }
+        isUnwritable = false
         controller.accept(
             decision,
             endingAt: MetadataPosition(lastOffset: last, term: term, timestamp: loop.wallTime),
@@ -220,7 +227,10 @@ extension ControllerDriver {
         after patience: Duration, _ answer: @escaping (ControllerError?) -> Void
     ) {
         guard let offset = controller.lastPendingOffset else {
-            answer(nil)
+            // One that was deposed finds out by a no-op that is not committed. If none can be written, its answers to
+            // heartbeats would go on giving leases (decision 0010).
+            let mayBeDeposed = isUnwritable && records?.isFollowed != true
+            answer(mayBeDeposed ? Self.notController : nil)
             return
         }
         park(until: offset, patience: patience, answer)

@@ -12,6 +12,9 @@ protocol RecordLog: AnyObject {
     /// What the quorum knows and its records do not say.
     var quorumMembership: QuorumMembership { get }
 
+    /// Whether a majority of the voters was heard a moment ago.
+    var isFollowed: Bool { get }
+
     /// Writes the next level of `kraft.version` and who the voters are; answers the offset of the last record.
     func raiseKRaftVersion(to level: Int16) -> Result<Offset, ControllerError>
 

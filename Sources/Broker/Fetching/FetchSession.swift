@@ -138,6 +138,14 @@ final class FetchSession {
     /// The partition at `position` was the last to be given data.
     func servedLast(_ position: Int) { cursor = position + 1 }
 
+    /// The client is told that its log is another than `asked` says. It may have said something newer since.
+    func diverged(_ asked: FetchTarget, at position: Int) {
+        guard targets[position].fetchOffset == asked.fetchOffset,
+            targets[position].lastFetchedEpoch == asked.lastFetchedEpoch
+        else { return }
+        targets[position].hasDiverged = true
+    }
+
     /// Whether `answer` says anything new about the partition at `position`; remembers it as told.
     func tell(_ answer: FetchAnswer, at position: Int) -> Bool {
         let news = Told(

@@ -38,6 +38,9 @@ struct FetchTarget: Sendable {
     var knownHighWatermark = Offset(.max)
     /// A follower asks that has no room for more.
     var isForFull = false
+    /// Its session has told the asker to cut his log: what he said before is no promise, even if retention takes the
+    /// place where the two logs part.
+    var hasDiverged = false
 
     /// Whether the asker would learn from `highWatermark`: its own lies inside its own log.
     func lacks(_ highWatermark: Offset) -> Bool {

@@ -87,6 +87,8 @@ extension ReplicaFetcher {
         member.isChanged = false
         let partition = member.partition
         guard let follower = partition.follower else { return nil }
+        // Each fetch repeats what the session was told last, and a log that was cut keeps that promise no more.
+        if member.toldOffset > follower.logEnd { untell(member) }
         guard member.pausedUntil <= shard.loop.now else {
             untell(member)
             return nil

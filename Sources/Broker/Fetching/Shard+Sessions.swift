@@ -107,7 +107,7 @@ extension Shard {
         var resting: [(watch: SessionWatch, since: Settled)] = []
         for (answer, position) in zip(answers, use.positions) {
             let known = session.watch(at: position)
-            precondition(
+            assert(
                 answer.records.isEmpty || known?.isDead != false, "records wake what rests")
             guard let settled = answer.settled else {
                 session.wake(position)
@@ -183,6 +183,7 @@ extension Shard {
         else { return true }
         // What was cut may be of no use to the client: its turn is still to come.
         if !answer.records.isEmpty, !answer.isCut { session.servedLast(position) }
+        if answer.divergingEpoch != nil { session.diverged(use.targets[index], at: position) }
         return session.tell(answer, at: position) || !use.isIncremental
     }
 }

@@ -67,7 +67,7 @@ extension Partition {
     func acknowledge(
         fetch target: FetchTarget, by follower: BrokerID, brokerEpoch: BrokerEpoch
     ) -> FetchAnswer? {
-        guard leader != nil else { return nil }
+        guard leader != nil, !target.hasDiverged else { return nil }
         guard
             let outcome = leader?.followerFetched(
                 follower, brokerEpoch: brokerEpoch, from: target.fetchOffset,

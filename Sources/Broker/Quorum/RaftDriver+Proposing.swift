@@ -90,6 +90,8 @@ extension RaftDriver: RecordLog {
                 .map { $0.message ?? $0.error.name })
     }
 
+    var isFollowed: Bool { raft.isFollowed(at: loop.now) }
+
     func raiseKRaftVersion(to level: Int16) -> Result<Offset, ControllerError> {
         guard !isSuspended, !isStopped else { return .failure(ControllerDriver.notController) }
         precondition(!isRunning, "the application is called only when nothing is left to perform")

@@ -80,6 +80,8 @@ public enum Regressions {
             1_798_121_501,
             "the checker wanted a leader to step down whose disk hung, and two syncs in turn hung twice as long"
         ),
+        (1_362, "a session went on promising what its follower had cut off, which joined the ISR"),
+        (2_930, "a controller with a full disk gave leases after it was deposed"),
     ]
 
     private static let ofGroups: [(seed: UInt64, bug: String)] = [

@@ -93,6 +93,20 @@ struct ControllerDriverTests {
         CreateTopicsHandler.handle(request, version: 7, driver, answer: answer)
     }
 
+    @Test func `gives no lease when it can write nothing and hears no majority`() throws {
+        lead()
+        log.commit(to: driver)
+        let epoch = try start(5)
+        log.leadingTerm = nil
+        createTopic("a") { _ in }
+        var errors: [ErrorCode] = []
+        for isFollowed in [true, false] {
+            log.isFollowed = isFollowed
+            beat(5, epoch: epoch) { errors.append($0.errorCode) }
+        }
+        #expect(errors == [.none, .notController])
+    }
+
     @Test func `answers once the records are committed, not before`() throws {
         lead()
         log.commit(to: driver)

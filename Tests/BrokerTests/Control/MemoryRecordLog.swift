@@ -12,6 +12,7 @@ final class MemoryRecordLog: RecordLog {
     private var batches: [(records: [MetadataRecord], position: MetadataPosition)] = []
     private var told = 0
     var leadingTerm: Term?
+    var isFollowed = true
     func raiseKRaftVersion(to level: Int16) -> Result<Offset, ControllerError> {
         .failure(ControllerError(.invalidUpdateVersion, "this log has no voters"))
     }
