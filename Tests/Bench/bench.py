@@ -48,6 +48,8 @@ PARTS = {
     "groups": (groups, 100, 0), "counts": (requests, 25, 0)}
 QUICK = ("loads", "start", "idle")
 SECONDS_OF_A_LOAD = (3, 4)
+# A hot fetch of which a larger share came from the disk is none, and is made so often at most.
+FROM_DISK_MAX, ATTEMPTS = 0.005, 3
 
 
 class Loads:
@@ -70,13 +72,23 @@ class Loads:
         with Ours(load.nodes) as ours:
             for turn in range(self.options.runs):
                 for side in filter(None, (ours, theirs)):
-                    figures.setdefault(side.name, []).append(self._run(cell, load, side, turn))
+                    figures.setdefault(side.name, []).append(self._true_run(cell, load, side, turn))
         for run, more in zip(figures[ours.name], [count(load, self.programs)] if load.way != "catch-up" else []):
             run |= more
         for name, runs in figures.items():
             self.report.load(cell, name, runs)
         if theirs:
             self.report.ratio(cell.name, *figures.values())
+
+    def _true_run(self, cell, load, side, turn):
+        """Some kernels drop cached pages within seconds though memory is free (DAMON)."""
+        for attempt in range(ATTEMPTS):
+            figures = self._run(cell, load, side, f"{turn}-{attempt}")
+            if load.way != "fetch" or load.cold or figures.get("from disk", 0) <= FROM_DISK_MAX:
+                break
+            then = "once more" if attempt + 1 < ATTEMPTS else "it counts all the same"
+            print(f"{cell.name}: {figures['from disk']:.1%} of a run came from the disk; {then}", flush=True)
+        return figures
 
     def _run(self, cell, load, side, turn):
         topic = f"bench-{os.getpid()}-{CELLS.index(cell)}-{turn}"

@@ -78,7 +78,7 @@ def _echo(rate):
 
 
 CELLS = [
-    _cell(BASE, at_most("floor", 1.4), is_drawn=True),
+    _cell(BASE, at_most("floor", 1.4), at_most("s/GB", 0.6), is_drawn=True),
     _cell("the same, librdkafka", client="librdkafka", is_drawn=True),
     _cell("records of 100 B", size=100, records=5_000_000),
     # A client that makes so many records takes the processors, and their caches, from the broker.
@@ -100,11 +100,13 @@ CELLS = [
         nodes=3, replication=3, acks="all", durable=True, is_drawn=True),
     _one_at_a_time(
         "3 nodes, acks=all, 2,000/s one by one", at_most("us/record", 80), at_most("p99", 3)),
+    *(_one_at_a_time(f"the same one by one, {count:,} partitions", at_most("p99", 3), partitions=count)
+      for count in (100, 1_000)),
     _one_at_a_time(
         "3 nodes, acks=all, 2,000/s one by one, durable",
         Target("p99", "p99 <= 3 ms + 2 x that of fdatasync", lambda known: 3 + 2 * known["sync"]),
         durable=True),
-    _cell("fetch", at_most("floor", 1.6), way="fetch"),
+    _cell("fetch", at_most("floor", 1.6), at_most("s/GB", 0.1), way="fetch"),
     _cell("fetch, librdkafka", way="fetch", client="librdkafka", is_drawn=True),
     _cell("fetch, 10 consumers", way="fetch", client="librdkafka", clients=10, records=200_000),
     _cell("fetch, from the disk", way="fetch", cold=True),

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 import frames
 from cluster import Cluster, run
-from usage import allocations, cpu, forget_peak, status, system_calls, take_memory, value
+from usage import allocations, cpu, forget_peak, read_from_disk, status, system_calls, take_memory, value
 
 LIMIT = 150  # seconds for one load
 REQUESTS = "kafka_network_requestmetrics_requests_total"
@@ -165,6 +165,10 @@ def measure(side, load, topic, programs):
     # A steady load writes little, and would be there when the host takes the memory back, which stops the machine.
     if load.way != "fetch" and not load.rate:
         take_memory(load.volume * load.replication)
+    # Making the files of its partitions is no part of a steady load.
+    if load.rate:
+        send(replace(load, way="produce", records=1), side.servers, topic, programs)
+    read = sum(map(read_from_disk, side.pids))
     before = [cpu(pid) for pid in side.pids]
     done = send(load, side.servers, topic, programs)
     used = sum(cpu(pid) - start for pid, start in zip(side.pids, before)) if side.pids else None
@@ -173,6 +177,7 @@ def measure(side, load, topic, programs):
     figures |= {"MB/s": load.volume * copies * 1e3 / done["seconds"], "timeline": done["timeline"]}
     if used is not None:
         figures |= costs(load, used, copies)
+        figures["from disk"] = (sum(map(read_from_disk, side.pids)) - read) / load.volume
         figures["RSS MB"] = max(status(pid, "VmHWM") for pid in side.pids)
     return figures
 

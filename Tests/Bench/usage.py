@@ -28,6 +28,12 @@ def resident(pid):
     return status(pid, "VmRSS")
 
 
+def read_from_disk(pid):
+    """Gigabytes that a process has had from a disk."""
+    with open(f"/proc/{pid}/io") as file:
+        return next(int(line.split()[1]) for line in file if line.startswith("read_bytes")) / 1e9
+
+
 def forget_peak(pid):
     with open(f"/proc/{pid}/clear_refs", "w") as file:
         file.write("5")
