@@ -220,6 +220,17 @@ struct RestingPartitionTests {
         #expect(partition.leader?.acknowledgedEnd(of: 2) == nil)
     }
 
+    @Test func `one wakes for a follower who had opened the session as a consumer`() throws {
+        let reader = try open(isr: [1, 2])
+        reader.request.replicaID = 2
+        try reader.fetch()
+        loop.run(.milliseconds(500))
+        #expect(try reader.served() == [])
+        try reader.fetch()
+        try write(to: 7)
+        #expect(try reader.served() == [7])
+    }
+
     @Test func `none rests for a follower that is not in sync`() throws {
         let reader = try open(replica: 2)
         let before = readCount

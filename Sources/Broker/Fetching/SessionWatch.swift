@@ -14,11 +14,11 @@ final class SessionWatch: Sendable {
     private let home: LoopBound<Shard>
     private let dead = Atomic(false)
 
-    init(_ key: FetchKey, of session: FetchSession, on home: LoopBound<Shard>) {
+    init(_ key: FetchKey, in sessionID: Int32, isFollower: Bool, on home: LoopBound<Shard>) {
         self.key = key
         self.home = home
-        isFollower = session.isFollower
-        sessionID = session.id
+        self.isFollower = isFollower
+        self.sessionID = sessionID
     }
 
     var isDead: Bool { dead.load(ordering: .relaxed) }

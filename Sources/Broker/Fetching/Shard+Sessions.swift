@@ -102,7 +102,7 @@ extension Shard {
     }
 
     /// A fetch is answered: partitions that it has found settled rest, and others do not.
-    func endFetch(_ use: FetchSessionUse, _ answers: [FetchAnswer]) {
+    func endFetch(_ use: FetchSessionUse, _ answers: [FetchAnswer], isFollower: Bool) {
         guard let session = sessions[use.sessionID], session.endFetch(use) else { return }
         var resting: [(watch: SessionWatch, since: Settled)] = []
         for (answer, position) in zip(answers, use.positions) {
@@ -114,7 +114,9 @@ extension Shard {
                 continue
             }
             guard known == nil else { continue }
-            let watch = SessionWatch(session.targets[position].key, of: session, on: peers[index])
+            let watch = SessionWatch(
+                session.targets[position].key, in: session.id, isFollower: isFollower,
+                on: peers[index])
             session.rest(position, behind: watch)
             resting.append((watch, settled))
         }

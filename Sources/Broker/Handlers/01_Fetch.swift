@@ -117,7 +117,7 @@ enum FetchHandler {
             : shard.charge(
                 answers.reduce(0) { $0 + $1.recordBytes }, to: exchange,
                 .consumerByteRate)
-        shard.endFetch(use, answers)
+        shard.endFetch(use, answers, isFollower: isFollower)
         let nodes = leaders.found.map {
             FetchResponseRenderer.Node(id: $0.id, host: $0.host, port: $0.port, rack: $0.rack)
         }
