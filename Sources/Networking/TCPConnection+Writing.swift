@@ -77,7 +77,8 @@ extension TCPConnection {
             case .bytes:
                 if let tls { sent += sendBytes(tls) } else { sent += sendBytes() }
             case .file(let file, let range):
-                let step = fileStep(of: range.count)
+                let most = min(range.count, tls == nil ? Self.fileStepMax : Self.encryptedStepMax)
+                let step = fileStep(of: most)
                 if file.isResident(at: range.offset, count: step) {
                     if tls == nil {
                         sent += sendFile(file, at: range.offset, count: step)
@@ -86,9 +87,8 @@ extension TCPConnection {
                     }
                 } else {
                     // The disk is asked for much at once, whatever the socket takes.
-                    let step = tls == nil ? min(range.count, Self.fileStepMax) : step
                     readFromDisk(
-                        range, step, file.path, device: file.device, checked: file.noteChecked
+                        range, most, file.path, device: file.device, checked: file.noteChecked
                     ) { offset, count throws(FileError) in
                         try file.read(at: offset, count: count)
                     }
@@ -103,11 +103,9 @@ extension TCPConnection {
         }
     }
 
-    /// How many of `count` bytes of a file go next. Pages that the socket does not take were looked up for nothing, so
+    /// How many of `most` bytes of a file go next. Pages that the socket does not take were looked up for nothing, so
     /// one that has been full is asked for its room.
-    private func fileStep(of count: Int) -> Int {
-        guard tls == nil else { return min(count, Self.encryptedStepMax) }
-        let most = min(count, Self.fileStepMax)
+    private func fileStep(of most: Int) -> Int {
         guard hasBeenFull, most > Self.fileStepMin, let raw = socket?.raw else { return most }
         let room = Int(martlet_send_room(raw))
         return room < 0 ? most : min(most, max(room, Self.fileStepMin))

@@ -42,6 +42,7 @@ struct SeedOrderTests {
 
     @Test func `names all that ever failed by one word`() {
         let plays = SeedOrder(["regressions"])?.plays ?? []
+        #expect(plays == Regressions.found.map(\.play))
         #expect(plays.contains(Play(20, .faults)))
         #expect(plays.contains(Play(1_798_287_672, .groups)))
         #expect(plays.contains { $0.seed == 1_798_153_944 && $0.size.nodeCount == 5 })

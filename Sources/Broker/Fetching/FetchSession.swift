@@ -3,7 +3,7 @@ internal import Model
 /// One fetch session (KIP-227): what its client follows, so that requests and answers carry only changes.
 ///
 /// A partition is *awake*, and read by each fetch, or *rests* behind a `SessionWatch`. It begins to rest only between
-/// fetches, so each fetch under way has every partition that is awake, and none twice.
+/// fetches, so one that wakes can join each fetch under way, and is in none twice.
 final class FetchSession {
     /// What the client was told last of a partition.
     struct Told: Equatable {
@@ -81,9 +81,8 @@ final class FetchSession {
     func order(isWhole: Bool = false) -> [Int] {
         let listed =
             isWhole || awake.count == targets.count ? Array(targets.indices) : awake.sorted()
-        guard let first = listed.firstIndex(where: { $0 >= cursor }), first > 0 else {
-            return listed
-        }
+        let first = listed.firstIndexAfter { $0 >= cursor }
+        guard first > 0, first < listed.count else { return listed }
         return Array(listed[first...]) + listed[..<first]
     }
 
