@@ -126,10 +126,15 @@ public protocol File: AnyObject, Sendable {
 }
 
 extension FileSystem {
-    /// Makes an empty file whose name is all that it says, durably. Blocks on the disk.
+    /// Makes an empty file whose name is all that it says, durably. Blocks on the disk. If there is no room for it,
+    /// nothing has changed.
     public func leaveMark(_ name: String, in directory: String) throws(FileError) {
         try open("\(directory)/\(name)", .create).close()
-        try syncDirectory(directory)
+        do throws(FileError) {
+            try syncDirectory(directory)
+        } catch {
+            throw error.ofSync
+        }
     }
 }
 

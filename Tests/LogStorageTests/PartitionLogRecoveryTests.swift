@@ -95,6 +95,16 @@ struct PartitionLogRecoveryTests {
         #expect(!test.log.opening.hasLostSynced)
     }
 
+    @Test func `does not take it for a loss that an empty log began anew further down`() throws {
+        var test = try makeTest()
+        try test.log.truncateFully(andStartAt: 20, now: 0)
+        try test.checkpoint()
+        test.log.recoveryPointWritten(20)
+        try test.log.truncateFully(andStartAt: 5, now: 0)
+        try test.crashAndStart(keepEverything: false)
+        #expect(!test.log.opening.hasLostSynced)
+    }
+
     @Test func `knows a loss for one again once a cut is in the checkpoint file`() throws {
         var test = try makeTest()
         try test.checkpoint()

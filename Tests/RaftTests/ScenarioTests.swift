@@ -10,6 +10,7 @@ struct ScenarioTests {
         ("split_vote", PackageResources.split_vote_txt),
         ("pre_vote_disturbs_nobody", PackageResources.pre_vote_disturbs_nobody_txt),
         ("check_quorum", PackageResources.check_quorum_txt),
+        ("followed", PackageResources.followed_txt),
         ("figure_8", PackageResources.figure_8_txt),
         ("divergence", PackageResources.divergence_txt),
         ("resignation", PackageResources.resignation_txt),

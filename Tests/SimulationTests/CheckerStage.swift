@@ -153,7 +153,8 @@ final class CheckerStage {
     func see(
         _ node: Int32, life: Int = 1, leads: Bool = true, epoch: Int32 = 0,
         partitionEpoch: Int32 = 0, isr: [Int32] = [1, 2], end: Int64, highWatermark: Int64,
-        isCompacted: Bool = false, newestEpochStart: Int64? = nil, start: Int64 = 0
+        isCompacted: Bool = false, newestEpochStart: Int64? = nil, start: Int64 = 0,
+        in directory: String = "/data"
     ) {
         checker.observe(
             ReplicaFacts(
@@ -162,7 +163,7 @@ final class CheckerStage {
                 partitionEpoch: PartitionEpoch(partitionEpoch),
                 inSyncReplicas: leads ? isr.map { BrokerID($0) } : [], logEndOffset: Offset(end),
                 highWatermark: Offset(highWatermark), isCompacted: isCompacted,
-                directory: "/data",
+                directory: directory,
                 newestEpochStart: newestEpochStart.map { Offset($0) },
                 logStartOffset: Offset(start)),
             of: .init(node: BrokerID(node), number: life))

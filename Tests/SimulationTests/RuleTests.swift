@@ -183,6 +183,15 @@ struct PartitionRuleTests {
         #expect(stage.broken == [.endsAreCurrent, .endsAreCurrent])
     }
 
+    @Test func `by a replica that begins anew while its log lies in another directory`() throws {
+        try stage.write(3, 0)
+        stage.see(3, leads: false, end: 1, highWatermark: 0)
+        stage.see(3, life: 2, leads: false, end: 1, highWatermark: 0)
+        #expect(stage.broken.isEmpty)
+        stage.see(3, life: 3, leads: false, end: 0, highWatermark: 0, in: "/data2")
+        #expect(stage.broken == [.replicasKeepTheirLogs])
+    }
+
     @Test func `by two leaders of one epoch`() {
         stage.see(1, end: 0, highWatermark: 0)
         stage.see(2, end: 0, highWatermark: 0)

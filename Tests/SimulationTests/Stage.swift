@@ -95,6 +95,28 @@ struct Stage {
         return batches
     }
 
+    /// Gives all partitions of the load to some brokers, then to others.
+    func assignAll(inTurnTo lists: [Int]...) {
+        for replicas in lists {
+            for place in workload.partitions {
+                workload.admin.assign(replicas.map { BrokerID(Int32($0)) }, to: place)
+            }
+            awaitOperator()
+        }
+    }
+
+    /// Has a node keep the first partition in `directory`.
+    func move(of node: SimulatedNode, to directory: String) {
+        workload.admin.move(place, of: node.id, to: directory)
+        awaitOperator()
+        #expect(node.disk.paths.contains { $0.hasPrefix("\(directory)/\(place)/") })
+    }
+
+    private func awaitOperator() {
+        #expect(cluster.time.pass(atMost: .seconds(5)) { workload.admin.isIdle })
+        cluster.time.pass(.seconds(1))
+    }
+
     /// Cuts both ways between a node and all others.
     func isolate(_ node: SimulatedNode) {
         for other in cluster.nodes where other !== node {

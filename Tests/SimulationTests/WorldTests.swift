@@ -1,3 +1,4 @@
+import Metadata
 import Model
 import Simulation
 import Testing
@@ -143,20 +144,40 @@ struct WorldTests {
         var plan = ClusterPlan.combined(3)
         plan.directoryCount = 2
         let stage = Stage(4, plan)
-        let (node, admin) = (stage.cluster[2], stage.workload.admin)
+        let node = stage.cluster[2]
         node.disk.deadDirectories = ["/data2"]
-        for replicas in [[1, 3], [1, 3, 2]] {
-            for place in stage.workload.partitions {
-                admin.assign(replicas.map { BrokerID(Int32($0)) }, to: place)
-            }
-            #expect(stage.cluster.time.pass(atMost: .seconds(5)) { admin.isIdle })
-            stage.cluster.time.pass(.seconds(1))
-        }
+        stage.assignAll(inTurnTo: [1, 3], [1, 3, 2])
         node.disk.recover()
         node.kill()
         stage.finish()
         let strays = node.disk.paths.filter { $0.contains("-stray/") }
         #expect(!strays.isEmpty && strays.allSatisfy { $0.hasPrefix("/data2/") })
+    }
+
+    /// The newer log is the only one that has everything, and its disk is dead now.
+    @Test func `does not let the old log of a replica lead in the place of the newer`() throws {
+        var plan = ClusterPlan.separate(controllers: 3, brokers: 3)
+        plan.directoryCount = 3
+        let stage = Stage(4, plan)
+        let (time, node) = (stage.cluster.time, try stage.leader())
+        let others = stage.cluster.nodes.filter { $0.role.isBroker && $0 !== node }
+        let rest = others.map { Int($0.id.rawValue) }
+        stage.move(of: node, to: "/data2")
+        node.disk.deadDirectories = ["/data2"]
+        stage.assignAll(inTurnTo: rest, rest + [Int(node.id.rawValue)])
+        stage.move(of: node, to: "/data3")
+        #expect(stage.isWhole(within: .seconds(5)))
+        for other in others { other.kill() }
+        #expect(time.pass(atMost: .seconds(5)) { stage.state(of: stage.place)?.isr == [node.id] })
+        node.kill()
+        node.disk.deadDirectories = ["/data3"]
+        node.start()
+        #expect(time.pass(atMost: .seconds(5)) { node.isServing })
+        #expect(!time.pass(atMost: .seconds(3)) { stage.state(of: stage.place)?.leader != nil })
+        #expect(!stage.cluster.timeline.last(.max) { $0.contains("WaitsForDirectory") }.isEmpty)
+        node.kill()
+        node.disk.recover()
+        stage.finish()
     }
 
     /// While it is copied, the copy is refused: no directory is at fault.

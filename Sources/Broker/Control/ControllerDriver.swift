@@ -26,6 +26,8 @@ final class ControllerDriver {
     /// Set before the first event.
     weak var records: (any RecordLog)?
     private var controller: Controller
+    /// What was wrong with the last decision that the controller's own check kept out of the log.
+    private(set) var wrongDecision: ControllerError?
     private var term: Term?
     /// The log took nothing the last time: its disk is full.
     private var isUnwritable = false
@@ -150,6 +152,8 @@ extension ControllerDriver {
             return try controller.check(list)
         } catch {
             log.error("decisionRefused", ["records": list.count, "cause": error.message ?? ""])
+            metrics.decisionRefused()
+            wrongDecision = error
             throw error
         }
     }

@@ -54,6 +54,7 @@ final class ControllerMetrics {
 
     func activityChanged(_ controller: Controller) { isActive.set(controller.isActive ? 1 : 0) }
     func leadershipChanged(to leader: BrokerID?) { if leader != nil { newControllers.add(1) } }
+    func decisionRefused() { errors.add(1) }
     func operationBegan() { started.add(1) }
     func operationTimedOut() { timedOut.add(1) }
     func heartbeatTimedOut() { timedOutHeartbeats.add(1) }

@@ -1,3 +1,4 @@
+internal import Controller
 internal import LogStorage
 public import Metadata
 public import Model
@@ -128,6 +129,10 @@ extension BrokerServer {
     /// Up to where metadata was replayed, for those who look often. Only on the metadata loop.
     public var metadataOffset: Offset { cluster.take().publisher.replayedOffset }
 
+    /// What was wrong with the last decision that the controller took back after its own check; nil if it never did.
+    /// Only on the metadata loop.
+    public var wrongDecision: String? { cluster.take().controller?.wrongDecision?.message }
+
     /// What `loop` goes by. Only on that loop.
     public func standingFacts(on loop: any Loop) -> StandingFacts? {
         guard let shard = shards.first(where: { $0.loop === loop })?.take() else { return nil }
@@ -169,7 +174,7 @@ extension BrokerServer {
         on loop: any Loop, _ body: (ReplicaGlance, () -> ReplicaFacts) -> Void
     ) {
         guard let shard = shards.first(where: { $0.loop === loop }) else { return }
-        for partition in shard.take().partitions.values {
+        for partition in shard.take().partitions.values where !partition.isUnconfirmed {
             body(partition.glance) { partition.facts }
         }
     }

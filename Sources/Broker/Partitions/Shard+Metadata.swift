@@ -83,6 +83,7 @@ extension Shard {
     private func apply(_ state: PartitionImage, to key: PartitionKey, of topic: String) {
         guard let partition = partitions[key] ?? open(state, key, of: topic) else { return }
         partitions[key] = partition
+        guard !waitsForTwin(partition, state) else { return }
         partition.apply(AssignedState(state))
         tellDirectory(of: partition)
     }
@@ -245,7 +246,8 @@ extension Shard {
     /// - Parameter isStray: nobody is known to have wanted that: its files stay, under a name that says so.
     func discard(_ partition: Partition, isStray: Bool = false) {
         partition.retire()
-        forgetMoves(of: partition.key)
+        // A twin of the log may go on.
+        if partitions[partition.key] == nil { forgetMoves(of: partition.key) }
         storage.released(partition.directory)
         if partition.log.isOnDisk {
             partition.directory.checkpointsOutlive(partition.name)

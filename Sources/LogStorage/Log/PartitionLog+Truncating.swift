@@ -54,7 +54,7 @@ extension PartitionLog {
         precondition(offset >= .zero, "a place in a log")
         try endCleaning()
         try settleRemovals()
-        try markCut(from: logStartOffset)
+        try markCut(from: min(offset, logStartOffset))
         let segment = Segment(
             at: offset, in: directory, on: fileSystem, isOnDisk: false, now: now)
         // The empty segment's name is what tells a restart where the log begins: it is there before the others go, but

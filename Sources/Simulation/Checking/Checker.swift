@@ -149,9 +149,13 @@ public final class Checker {
 
     /// Who is in sync by the newest that the controller has committed, the leader last.
     func inSync(_ place: TopicPartition) -> [BrokerID] {
-        guard let key = metadata.key(of: place), let state = partitions.tracks[key]?.newest,
-            let leader = state.leader
-        else { return [] }
+        metadata.key(of: place).map { inSync($0) } ?? []
+    }
+
+    func inSync(_ key: PartitionKey) -> [BrokerID] {
+        guard let state = partitions.tracks[key]?.newest, let leader = state.leader else {
+            return []
+        }
         return state.isr.filter { $0 != leader } + [leader]
     }
 

@@ -71,6 +71,20 @@ extension PartitionRules {
                 + "\(state.isr.map(\.rawValue))")
     }
 
+    /// A replica is seen in a directory for the first time in this life, or has moved there: it has left no log behind.
+    func checkHome(_ facts: ReplicaFacts, _ life: Checker.Life, _ track: PartitionTrack) {
+        guard let home = track.homes.updateValue(facts.directory, forKey: life.node),
+            home != facts.directory, !track.dismissed.contains(life.node),
+            let left = disks.log(of: life.node, in: "\(home)/\(track.name)", .seen)
+        else { return }
+        left.refresh()
+        guard left.end > facts.logEndOffset else { return }
+        violations.report(
+            .replicasKeepTheirLogs,
+            "\(track.name): node \(life.node.rawValue) goes on at \(facts.logEndOffset.rawValue) "
+                + "in \(facts.directory), and has a log up to \(left.end.rawValue) in \(home)")
+    }
+
     /// What was appended from `offset` on has hardly been synced: it must lie above the recovery point.
     private func checkRecoveryPoint(
         _ facts: ReplicaFacts, _ life: Checker.Life, _ track: PartitionTrack, from offset: Offset

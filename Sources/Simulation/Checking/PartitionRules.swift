@@ -64,6 +64,7 @@ final class PartitionRules {
         if let newest = track.newest {
             guard newest.partitionEpoch <= state.partitionEpoch else { return }
             checkNewcomers(from: newest, to: state, track)
+            track.dismissed.formUnion(newest.replicas.filter { !state.replicas.contains($0) })
         }
         track.newest = state
         let candidates = track.candidates
@@ -109,6 +110,7 @@ final class PartitionRules {
         guard before != sight else { return }
         track.sights[life] = sight
         if before?.directory != sight.directory {
+            checkHome(facts, life, track)
             disks.lies(facts.partition, on: life.node, in: sight.directory)
         }
         if let before, sight.logEndOffset < before.logEndOffset { whenCut(life.node) }

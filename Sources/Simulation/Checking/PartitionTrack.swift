@@ -45,6 +45,10 @@ final class PartitionTrack {
     var excused: Set<BrokerID> = []
     /// In which partition epoch it did so.
     var struckOff: [BrokerID: PartitionEpoch] = [:]
+    /// In which of its directories each node was last seen to have it.
+    var homes: [BrokerID: String] = [:]
+    /// Nodes from which it was taken at some time: what they had before is nothing to go by.
+    var dismissed: Set<BrokerID> = []
     /// Nodes whose disk has forgotten a bit, until they have it again.
     var damaged: Set<BrokerID> = []
     /// Acknowledged without a sync: what is committed may be lost.

@@ -38,6 +38,9 @@ public enum Rule: String, CaseIterable, Sendable {
     case partitionStatesAreValid
     /// No fenced broker is in an ISR (R10).
     case fencedAreNotInSync
+    /// The controller decides nothing that its own check must keep out of the log. That check saves the cluster, and
+    /// would hide the mistake from all other rules.
+    case decisionsAreSound
 
     // Partitions, from the state of each replica after each turn of its loop, and from the disks.
     /// Who was fenced and replaced holds no lease, and acknowledges nothing on its own word (`acks=1`).
@@ -57,6 +60,9 @@ public enum Rule: String, CaseIterable, Sendable {
     case onlyTheOldIsForgotten
     /// Who comes in by a reassignment is in sync when that ends: before, the replicas it relieves are needed.
     case newcomersAreInSync
+    /// A broker does not begin a replica anew while one of its directories has the log: a disk that is offline may come
+    /// back with all it holds (KIP-858).
+    case replicasKeepTheirLogs
     /// A new leader has everything that was below a high watermark before (R4).
     case leaderIsComplete
     /// No epoch of a log begins behind its end: what is cut off takes its epochs with it (KIP-101).

@@ -217,6 +217,9 @@ public final class SimulatedNode: @unchecked Sendable {
         let facts = server.quorumFacts
         if self.life == life.number, isRunning { isController = facts.isLeader }
         checker.observe(facts, of: life) { server.quorumVoters }
+        if facts.isLeader, let wrong = server.wrongDecision {
+            checker.report(.decisionsAreSound, "node \(id.rawValue): \(wrong)")
+        }
         guard metadata?.position.lastOffset != server.metadataOffset else { return }
         let image = server.metadataImage
         metadata = image

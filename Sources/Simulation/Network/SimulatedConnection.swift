@@ -170,6 +170,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
             case .bytes(let bytes):
                 // A copy: the sender may reuse what it has sent, and the receiver stamps what it gets.
                 queue.append(bytes.detached())
+                if !isAccepted { network.whenRequestLeaves?(bytes, self) }
             case .file(let file, let offset, let count, let check):
                 do throws(FileError) {
                     let bytes = try file.read(at: offset, count: count)

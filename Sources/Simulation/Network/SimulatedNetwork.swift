@@ -59,6 +59,8 @@ public final class SimulatedNetwork: @unchecked Sendable {
 
     /// Hears every frame that arrives.
     var tap: (any NetworkTap)?
+    /// Called with what is given to a connection by the end that has opened it, before it is on its way.
+    var whenRequestLeaves: ((SharedBytes, SimulatedConnection) -> Void)?
 
     // MARK: Links
 
@@ -103,12 +105,25 @@ public final class SimulatedNetwork: @unchecked Sendable {
     public func delayOne(
         from host: String, to other: String, port: UInt16? = nil, by length: Duration
     ) {
-        let candidates = connections.filter {
+        let candidates = connections(from: host, to: other, port: port)
+        guard !candidates.isEmpty else { return }
+        candidates[time.draw(0...candidates.count - 1)].delay(until: time.now + length)
+    }
+
+    /// The same for all of them. One that is made later is not late.
+    func delayAll(from host: String, to other: String, port: UInt16, by length: Duration) {
+        for connection in connections(from: host, to: other, port: port) {
+            connection.delay(until: time.now + length)
+        }
+    }
+
+    private func connections(
+        from host: String, to other: String, port: UInt16?
+    ) -> [SimulatedConnection] {
+        connections.filter {
             $0.process.host == host && $0.remoteHost == other && !$0.isClosed
                 && (port == nil || $0.isAccepted && $0.port == port)
         }
-        guard !candidates.isEmpty else { return }
-        candidates[time.draw(0...candidates.count - 1)].delay(until: time.now + length)
     }
 
     func isCut(from: String, to: String) -> Bool {
@@ -145,6 +160,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
         connections = []
         listeners = [:]
         tap = nil
+        whenRequestLeaves = nil
     }
 
     // MARK: Hosts

@@ -15,6 +15,10 @@ final class Chores {
     private let moving: [TopicPartition]
     /// Partitions whose replicas move between the directories of their brokers; empty in most worlds.
     private let movingWithin: [TopicPartition]
+    /// False in most worlds, and once it was done.
+    var changesMinimumsUnheard = false
+    /// A play is under way until then, which anything else would spoil.
+    private var playEnd = Instant.zero
     private let passing: PassingTopics
     private var producerIDs: Set<Int64> = []
 
@@ -37,13 +41,17 @@ final class Chores {
     /// Everything is done.
     var isIdle: Bool { admin.isIdle }
 
+    /// Other faults wait meanwhile.
+    var isPlaying: Bool { cluster.time.now < playEnd }
+
     /// Does one thing, if the one before is done.
     func doOne() {
         passing.visit()
-        guard isIdle else { return }
+        guard isIdle, !isPlaying else { return }
         if !moving.isEmpty, cluster.draw(0...3) == 0 { return reassign() }
         if !movingWithin.isEmpty, cluster.draw(0...3) == 0 { return moveWithin() }
         if let trimmed, cluster.draw(0...3) == 0 { return deleteRecords(of: trimmed) }
+        if changesMinimumsUnheard, cluster.draw(0...5) == 0 { return lowerWhileLeaderSleeps() }
         switch cluster.draw(0...17) {
         case 0, 1: create()
         case 2: remove()
@@ -85,6 +93,37 @@ final class Chores {
         }
         cluster.time.schedule(after: rise + .milliseconds(cluster.draw(1_000...2_500))) { [self] in
             admin.configure(topic, "min.insync.replicas", "2")
+        }
+    }
+
+    /// A leader has records that wait for the third of three replicas. It is stopped, and so is the second; the third
+    /// leads next, and `min.insync.replicas` falls. The leader hears of both at once (decision 0027).
+    private func lowerWhileLeaderSleeps() {
+        let workload = drawGuarded()
+        let inSync = cluster.checker.inSync(workload.partitions[0]).map {
+            cluster[Int($0.rawValue)]
+        }
+        guard inSync.count == 3 else { return }
+        let (third, second, leader) = (inSync[0], inSync[1], inSync[2])
+        let voters = cluster.nodes.filter(\.role.isController)
+        guard voters.count(where: { $0 !== leader && $0 !== second }) > voters.count / 2 else {
+            return
+        }
+        changesMinimumsUnheard = false
+        playEnd = cluster.time.now + .milliseconds(3_300)
+        admin.configure(workload.topic, "min.insync.replicas", "3")
+        cluster.time.schedule(after: .milliseconds(50)) { third.kill() }
+        cluster.time.schedule(after: .milliseconds(600)) {
+            leader.pause()
+            second.pause()
+            third.start()
+        }
+        cluster.time.schedule(after: .milliseconds(2_900)) { [admin] in
+            admin.configure(workload.topic, "min.insync.replicas", "2")
+        }
+        cluster.time.schedule(after: .milliseconds(3_200)) {
+            leader.resume()
+            second.resume()
         }
     }
 

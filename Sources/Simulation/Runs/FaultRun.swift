@@ -90,12 +90,12 @@ public final class FaultRun {
         self.workloads = workloads
         nemesis = Nemesis(
             of: cluster, precious: workloads[..<2].flatMap(\.partitions),
-            fragile: traits.forgets ? workloads[..<2].flatMap(\.partitions) : [],
-            strikesAtCuts: traits.losesPowerAtCuts, strikesBooks: traits.troublesBooks)
+            fragile: traits.forgets ? workloads[..<2].flatMap(\.partitions) : [], traits)
         chores = Chores(
             on: cluster, tunable: "guesses", guarded: Array(workloads[..<2]), trimmed: journal,
             moving: traits.reassigns ? workloads.flatMap(\.partitions) : [],
             movingWithin: traits.hasTwoDirectories ? workloads.flatMap(\.partitions) : [])
+        chores.changesMinimumsUnheard = traits.troublesISRs
         // Half of the damage is met by one who reads it before the scrubbers do.
         nemesis.whenBitFlips = { [cluster, workloads] place in
             guard cluster.draw(0...1) == 0 else { return }
@@ -232,7 +232,7 @@ public final class FaultRun {
         let end = cluster.time.now + size.faultTime
         while cluster.time.now < end, !cluster.time.isHalted {
             cluster.time.pass(.milliseconds(cluster.draw(50...1_200)))
-            if !nemesis.strikeBooks() { nemesis.strike() }
+            if !chores.isPlaying, !nemesis.strikeBooks() { nemesis.strike() }
             chores.doOne()
             voterChores?.doOne()
             askLeader()

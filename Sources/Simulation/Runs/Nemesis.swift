@@ -37,24 +37,28 @@ final class Nemesis {
     var bookTrouble: BookTrouble?
     /// Voters crash as soon as they have voted, up to then.
     var stormUntil = Instant.zero
+    /// Leaders that ask for another ISR are left alone up to then.
+    var calmUntil = Instant.zero
     /// No fault comes any more.
     private(set) var isOver = false
 
     /// - Parameters:
     ///   - precious: partitions of which nothing may be lost.
     ///   - fragile: partitions in which bits flip at rest.
-    ///   - strikesAtCuts: the power fails soon after a log was cut.
-    ///   - strikesBooks: what nodes keep beside their logs cannot always be written.
+    ///   - traits: which of the faults come that most worlds have not.
     init(
-        of cluster: SimulatedCluster, precious: [TopicPartition], fragile: [TopicPartition] = [],
-        strikesAtCuts: Bool = false, strikesBooks: Bool = false
+        of cluster: SimulatedCluster, precious: [TopicPartition], fragile: [TopicPartition],
+        _ traits: WorldTraits
     ) {
         self.cluster = cluster
         self.precious = precious
         self.fragile = fragile
-        if strikesBooks { bookTrouble = BookTrouble(seed: cluster.seed) }
-        if strikesAtCuts {
+        if traits.troublesBooks { bookTrouble = BookTrouble(seed: cluster.seed) }
+        if traits.losesPowerAtCuts {
             cluster.checker.whenLogIsCut { [weak self] in self?.logWasCut(on: $0) }
+        }
+        if traits.troublesISRs {
+            cluster.network.whenRequestLeaves = { [weak self] in self?.requestLeaves($0, by: $1) }
         }
         cluster.checker.whenVoteIsGranted { [weak self] in self?.voteGranted(by: $0) }
         cluster.checker.whenVotersAreWritten { [weak self] in self?.votersWritten(by: $0) }
@@ -163,7 +167,8 @@ final class Nemesis {
         }
     }
 
-    private func replaceDisk(of node: SimulatedNode) {
+    /// Nothing happens where the bounds do not allow it.
+    func replaceDisk(of node: SimulatedNode) {
         guard replaced == nil, liars.isEmpty, forgetful == nil else { return }
         guard !node.role.isController || cluster.plan.keepsVotersInLog else { return }
         guard !node.role.isController || mayExchangeVoter() else { return }

@@ -23,11 +23,14 @@ struct WorldTraits {
     private(set) var losesPowerAtCuts = false
     /// What nodes keep beside their logs cannot always be written, while all else can.
     private(set) var troublesBooks = false
+    /// Faults come just while ISRs change, or how large they must be.
+    let troublesISRs: Bool
 
     /// Of each record of the topics with a promise: records that lie in several sectors can be torn within.
     private(set) var paddingBytes = 0
 
     init(of seed: UInt64) {
+        troublesISRs = seed % 4 == 3
         guard seed.isMultiple(of: 3) else {
             changesVoters = seed % 4 == 1
             return
@@ -70,7 +73,7 @@ struct WorldTraits {
             (changesVoters, "voters change"),
             (retains, "retention"), (empties, "empty logs"), (readsNearby, "near replicas"),
             (losesPowerAtCuts, "power fails at cuts"), (troublesBooks, "books fail"),
-            (paddingBytes > 0, "large records"),
+            (troublesISRs, "ISRs are struck"), (paddingBytes > 0, "large records"),
         ]
         return words.filter(\.0).map { ", \($0.1)" }.joined()
     }

@@ -64,6 +64,9 @@ struct ToyPlay {
         case "pass": pass(.milliseconds(numbers[0]))
         case "timer": timer(of: node, after: .milliseconds(numbers[1]))
         case "state": describeAll()
+        case "followed":
+            let isFollowed = cluster.nodes[node].mind?.isFollowed(at: cluster.now) == true
+            cluster.transcript.append("\(node + 1) is \(isFollowed ? "" : "not ")followed")
         case "voters-known":
             for node in cluster.nodes {
                 let known = node.mind.map { "\($0.voters.voters.map(\.key.id.rawValue))" } ?? "-"
