@@ -8,9 +8,7 @@ extension TCPConnection {
     /// Begins to connect. The handler hears of the outcome later, also if it is known at once.
     func beginConnecting(_ attempt: ConnectAttempt, handler: any ConnectionHandler) {
         self.handler = handler
-        attempt.arm(on: network.loop, at: attempt.deadline) { [weak self] in
-            self?.lookUpTimedOut(attempt)
-        }
+        attempt.arm(on: network.loop, at: attempt.deadline) { self.lookUpTimedOut(attempt) }
         do throws(NetworkError) {
             let found = try Resolver.addresses(
                 of: attempt.host, port: attempt.port, .numeric, operation: "connect")
@@ -59,8 +57,8 @@ extension TCPConnection {
                 watch = try network.loop.watch(raw, self)
                 let now = network.loop.now
                 let share = (attempt.deadline - now) / (attempt.addresses.count + 1)
-                return attempt.arm(on: network.loop, at: now + share) { [weak self] in
-                    self?.attemptFailed(attempt, Errno(ETIMEDOUT))
+                return attempt.arm(on: network.loop, at: now + share) {
+                    self.attemptFailed(attempt, Errno(ETIMEDOUT))
                 }
             } catch {
                 socket = nil

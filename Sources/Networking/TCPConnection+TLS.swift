@@ -13,8 +13,7 @@ extension TCPConnection {
             return finish(.failed(handshakeFailure(.failed, "OpenSSL has no memory for it")))
         }
         tls = stream
-        handshakeTimer = network.loop.arm(at: deadline) { [weak self] in
-            guard let self else { return }
+        handshakeTimer = network.loop.arm(at: deadline) { [self] in
             handshakeTimer = nil
             finish(.failed(handshakeFailure(.timedOut, "It did not come to an end in time")))
         }

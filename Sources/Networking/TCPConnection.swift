@@ -182,9 +182,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     func startIdleTimer() {
         noteActivity()
         guard let limit = options.idleLimit.map({ min($0, Self.waitMax) }) else { return }
-        idleTimer = network.loop.arm(at: lastActivity + limit) { [weak self] in
-            self?.idleTimerFired(limit)
-        }
+        idleTimer = network.loop.arm(at: lastActivity + limit) { self.idleTimerFired(limit) }
     }
 
     private func idleTimerFired(_ limit: Duration) {
@@ -197,7 +195,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         guard !isClosed else { return }
         let deadline = lastActivity + limit
         guard deadline > network.loop.now else { return finish(.idle) }
-        idleTimer = network.loop.arm(at: deadline) { [weak self] in self?.idleTimerFired(limit) }
+        idleTimer = network.loop.arm(at: deadline) { self.idleTimerFired(limit) }
     }
 
     // MARK: The end
@@ -210,8 +208,8 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
             if discarding || queue.isEmpty { return finish(.closedLocally) }
             guard isOpen else { return }
             phase = .finishing
-            lingerTimer = network.loop.arm(at: network.loop.now + Self.lingerLimit) { [weak self] in
-                self?.finish(.closedLocally)
+            lingerTimer = network.loop.arm(at: network.loop.now + Self.lingerLimit) {
+                self.finish(.closedLocally)
             }
             planFlush()
         }

@@ -23,8 +23,7 @@ extension Shard {
         let request = ReadShareGroupStateSummaryRequest(group, about: partitions) { _, part in
             part.leaderEpoch = -1
         }
-        sharePersister.send(request) { [weak self] response in
-            guard let self else { return }
+        sharePersister.send(request) { [unowned self] response in
             var found: [PartitionKey: ShareGroupOffset] = [:]
             var doneWith: [PartitionKey: Int64] = [:]
             for topic in response.results {

@@ -51,12 +51,17 @@ final class FetchOperation: ParkedFetch {
         case answered
     }
 
+    private struct Steps {
+        /// Finds the partitions, as soon as they are to be read.
+        let plan: () -> FetchPlan
+        let finish: ([FetchAnswer]) -> Void
+    }
+
     private let home: Shard
     private let terms: FetchTerms
-    /// Finds the partitions, as soon as they are to be read.
-    private let makePlan: () -> FetchPlan
+    /// Nil once it is answered: its connection keeps it a while longer, and must not keep the request with it.
+    private var steps: Steps?
     private var plan: FetchPlan?
-    private let finish: ([FetchAnswer]) -> Void
     private var phase = Phase.answered
     private var round = 0
     private var isOverdue = false
@@ -72,8 +77,7 @@ final class FetchOperation: ParkedFetch {
     ) {
         self.home = home
         self.terms = terms
-        makePlan = plan
-        self.finish = finish
+        steps = Steps(plan: plan, finish: finish)
     }
 
     var isAnswered: Bool {
@@ -99,7 +103,7 @@ final class FetchOperation: ParkedFetch {
 
     private func read() {
         let isArrival = plan == nil
-        if isArrival || hasGrown { plan = makePlan() }
+        if isArrival || hasGrown, let steps { plan = steps.plan() }
         hasGrown = false
         let partsByShard = plan?.partsByShard ?? []
         round += 1
@@ -108,10 +112,14 @@ final class FetchOperation: ParkedFetch {
             return
         }
         phase = .reading(missing: partsByShard.count)
-        let me = LoopBound(self, on: home.loop)
         let reader = terms.reader
         let limit = terms.maxBytes
         for (shard, parts) in partsByShard {
+            guard shard != home.index else {
+                gathered(home.read(parts, for: reader, limit: limit, isArrival: isArrival))
+                continue
+            }
+            let me = LoopBound(self, on: home.loop)
             home.peers[shard].runGathered { shard in
                 let results = shard.read(parts, for: reader, limit: limit, isArrival: isArrival)
                 me.runGathered { $0.gathered(results) }
@@ -156,13 +164,15 @@ final class FetchOperation: ParkedFetch {
         let round = self.round
         let reader = terms.reader
         guard let plan else { preconditionFailure("a fetch reads before it waits") }
+        let seen = plan.answers
         for (shard, parts) in plan.partsByShard {
-            let seen = parts.map { plan.answers[$0.index].readableEnd }
+            guard shard != home.index else {
+                watches.append(home.watch(parts, past: seen, for: reader, me, round: round))
+                continue
+            }
             home.peers[shard].runGathered { shard in
-                let watch = FetchWatch(operation: me, round: round, isFollower: reader.isFollower)
-                shard.watch(parts, seen: seen, for: reader, watch)
-                let bound = LoopBound(watch, on: shard.loop)
-                me.runGathered { $0.watched(by: bound, round: round) }
+                let watch = shard.watch(parts, past: seen, for: reader, me, round: round)
+                me.runGathered { $0.watched(by: watch, round: round) }
             }
         }
     }
@@ -196,7 +206,10 @@ final class FetchOperation: ParkedFetch {
         answer()
     }
 
-    func processEnded() { watches = [] }
+    func processEnded() {
+        watches = []
+        steps = nil
+    }
 
     private func cancelWatches() {
         for watch in watches { watch.runGathered { $0.cancel() } }
@@ -211,7 +224,7 @@ final class FetchOperation: ParkedFetch {
         limitTotal()
         let answers = plan?.answers ?? []
         plan = nil
-        finish(answers)
+        steps.take()?.finish(answers)
     }
 
     /// Each loop read as if it had the whole limit. What was found first stays whole, one batch of any size

@@ -14,8 +14,8 @@ final class FetchSessionUse {
     private(set) var targets: [FetchTarget]
     /// For each target its position in the session; empty without a session.
     private(set) var positions: [Int]
-    /// Hears of partitions that join.
-    weak var operation: FetchOperation?
+    /// Hears of partitions that join. It holds this in turn, until it is answered.
+    var operation: FetchOperation?
 
     /// Without a session.
     init(_ targets: [FetchTarget]) {

@@ -5,8 +5,8 @@ internal import Wire
 /// An answer around records that stay where they are: what is written between them becomes pieces of its own.
 struct FrameWriter: ~Copyable {
     var writer: ByteWriter
-    private var pieces: [OutgoingPiece] = []
-    private var byteCount = 0
+    /// Each with the number of bytes that were written before it.
+    private var gaps: [(position: Int, records: [OutgoingPiece])] = []
 
     /// Begins with the frame's length and the answer's header.
     init(correlationID: Int32, isFlexible: Bool, capacity: Int) {
@@ -17,30 +17,22 @@ struct FrameWriter: ~Copyable {
     }
 
     mutating func add(_ records: [OutgoingPiece]) {
-        guard !records.isEmpty else { return }
-        cut()
-        for piece in records {
-            pieces.append(piece)
-            byteCount += piece.count
-        }
-    }
-
-    private mutating func cut() {
-        var next = ByteWriter(capacity: 256)
-        swap(&next, &writer)
-        let bytes = next.finish()
-        guard bytes.count > 0 else { return }
-        byteCount += bytes.count
-        pieces.append(.bytes(bytes))
+        if !records.isEmpty { gaps.append((writer.count, records)) }
     }
 
     /// The whole frame, length included.
     consuming func finish() -> [OutgoingPiece] {
-        cut()
-        guard case .bytes(let first)? = pieces.first else {
-            preconditionFailure("a frame begins with its header")
+        let written = writer.finish()
+        var pieces: [OutgoingPiece] = []
+        pieces.reserveCapacity(2 * gaps.count + 1)
+        var start = 0
+        for (position, records) in gaps {
+            if position > start { pieces.append(.bytes(written[start..<position])) }
+            pieces += records
+            start = position
         }
-        first.overwrite(Int32(byteCount - 4), at: 0)
+        if start < written.count { pieces.append(.bytes(written.suffix(from: start))) }
+        written.overwrite(Int32(pieces.reduce(0) { $0 + $1.count } - 4), at: 0)
         return pieces
     }
 }

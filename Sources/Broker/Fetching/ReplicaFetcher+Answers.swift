@@ -59,7 +59,7 @@ extension ReplicaFetcher {
     func pause() {
         pausedUntil = shard.loop.now + Self.backoff.doubled(failures, upTo: Self.backoffMax)
         failures += 1
-        shard.loop.arm(at: pausedUntil) { [weak self] in self?.pumpSoon() }
+        shard.loop.arm(at: pausedUntil) { self.pumpSoon() }
     }
 
     private func take(
@@ -99,14 +99,12 @@ extension ReplicaFetcher {
         try partition.appendFetched(records)
         partition.leaderToldHighWatermark(
             Offset(data.highWatermark), logStart: Offset(data.logStartOffset))
-        lag[partition.key] = max(0, data.highWatermark - partition.log.logEndOffset.rawValue)
+        member.lag = max(0, data.highWatermark - partition.log.logEndOffset.rawValue)
         // Somebody may wait for all replicas to begin where the leader does.
-        if member.toldStart != partition.log.logStartOffset {
-            markChanged(partition.key)
-        }
+        if member.toldStart != partition.log.logStartOffset { markChanged(member) }
         guard !records.isEmpty, let follower = partition.follower else { return }
         if follower.acknowledgedEnd == follower.logEnd {
-            markChanged(partition.key)
+            markChanged(member)
         } else {
             member.isSyncing = true
             syncing += 1
@@ -141,9 +139,9 @@ extension ReplicaFetcher {
         member.failures += 1
         member.pausedUntil = until
         markChanged(key)
-        shard.loop.arm(at: until) { [weak self] in
-            self?.markChanged(key)
-            self?.pumpSoon()
+        shard.loop.arm(at: until) {
+            self.markChanged(key)
+            self.pumpSoon()
         }
     }
 
@@ -161,8 +159,8 @@ extension ReplicaFetcher {
         topic.partitions = [asked]
         request.topics = [topic]
         let epoch = follower.leaderEpoch
-        connection.send(request, versions: 4...9, timeout: timeout) { [weak self] result in
-            guard let self, self.members[partition.key]?.partition === partition else { return }
+        connection.send(request, versions: 4...9, timeout: timeout) { result in
+            guard self.members[partition.key]?.partition === partition else { return }
             guard partition.follower?.leaderEpoch == epoch,
                 case .success(let response) = result,
                 let answer = response.topics.first?.partitions.first, answer.errorCode == .none

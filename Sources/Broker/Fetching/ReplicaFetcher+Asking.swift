@@ -26,16 +26,16 @@ extension ReplicaFetcher {
         if sessionID != 0 { sessionEpoch = sessionEpoch == .max ? 1 : sessionEpoch + 1 }
         let keys = sessionID == 0 ? fullKeys() : changed
         changed = []
-        var topics: [TopicID: Int] = [:]
+        var topics = Positions<TopicID>()
         for key in keys {
             // A member that left and came back stands in the list twice.
             guard let member = members[key], member.isChanged || sessionID == 0,
                 let asked = ask(member)
             else { continue }
-            if let position = topics[key.topicID] {
+            let position = topics.position(of: key.topicID)
+            if position < request.topics.count {
                 request.topics[position].partitions.append(asked)
             } else {
-                topics[key.topicID] = request.topics.count
                 var topic = FetchRequest.FetchTopic()
                 topic.topicID = key.topicID.uuid
                 topic.partitions = [asked]
@@ -69,9 +69,9 @@ extension ReplicaFetcher {
     private func leaveOut(_ member: Member, for pause: Duration) {
         let key = member.partition.key
         untell(member)
-        shard.loop.arm(at: shard.loop.now + pause) { [weak self] in
-            self?.markChanged(key)
-            self?.pumpSoon()
+        shard.loop.arm(at: shard.loop.now + pause) {
+            self.markChanged(key)
+            self.pumpSoon()
         }
     }
 

@@ -62,6 +62,8 @@ final class ReplicaFetcher {
         var toldEpoch = LeaderEpoch.none
         var toldIn = UInt64.max
         var failures = 0
+        /// Records that it is behind its leader, as last told.
+        var lag: Int64 = 0
         /// Left out of requests until then.
         var pausedUntil = Instant.zero
 
@@ -74,10 +76,8 @@ final class ReplicaFetcher {
     }
 
     var isEmpty: Bool { members.isEmpty }
-    /// Records each member is behind its leader, as last told.
-    var lag: [PartitionKey: Int64] = [:]
     /// Records the farthest follower here is behind.
-    var maxLag: Int64 { lag.values.max() ?? 0 }
+    var maxLag: Int64 { members.values.lazy.map(\.lag).max() ?? 0 }
 
     // MARK: Members
 
@@ -88,7 +88,7 @@ final class ReplicaFetcher {
             member.isTold = old.isTold
         }
         members[partition.key] = member
-        markChanged(partition.key)
+        markChanged(member)
         pumpSoon()
     }
 
@@ -96,18 +96,18 @@ final class ReplicaFetcher {
         guard let member = members.removeValue(forKey: key) else { return }
         if member.isSyncing { syncing -= 1 }
         if member.isTold { forgotten.append(key) }
-        lag[key] = nil
         pumpSoon()
     }
 
     /// The partition's log is durable up to its end, or further than before.
     func ready(_ partition: Partition) {
-        guard let member = members[partition.key], member.partition === partition else { return }
+        guard syncing > 0, let member = members[partition.key], member.partition === partition
+        else { return }
         guard member.isSyncing, partition.follower.map({ $0.acknowledgedEnd == $0.logEnd }) == true
         else { return }
         member.isSyncing = false
         syncing -= 1
-        markChanged(partition.key)
+        markChanged(member)
         pumpSoon()
     }
 
@@ -119,9 +119,13 @@ final class ReplicaFetcher {
     }
 
     func markChanged(_ key: PartitionKey) {
-        guard let member = members[key], !member.isChanged else { return }
+        if let member = members[key] { markChanged(member) }
+    }
+
+    func markChanged(_ member: Member) {
+        guard !member.isChanged else { return }
         member.isChanged = true
-        changed.append(key)
+        changed.append(member.partition.key)
     }
 
     /// The leader's registration changed: it may be at another address, or back.
@@ -146,9 +150,9 @@ final class ReplicaFetcher {
     func pumpSoon() {
         guard !isPumpArmed else { return }
         isPumpArmed = true
-        shard.loop.atEndOfTurn { [weak self] in
-            self?.isPumpArmed = false
-            self?.pump()
+        shard.loop.atEndOfTurn {
+            self.isPumpArmed = false
+            self.pump()
         }
     }
 
@@ -174,8 +178,8 @@ final class ReplicaFetcher {
             return
         }
         inFlight += 1
-        connection.send(request, versions: Self.versions, timeout: timeout) { [weak self] result in
-            self?.answered(result, to: number)
+        connection.send(request, versions: Self.versions, timeout: timeout) { result in
+            self.answered(result, to: number)
         }
     }
 

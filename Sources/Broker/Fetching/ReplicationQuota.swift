@@ -37,9 +37,9 @@ extension Partition {
 
     /// Whether what `follower` gets counts for the leaders' rate.
     func isThrottled(for follower: BrokerID) -> Bool {
-        settings.throttledLeaders.contains(
-            partition: key.partition, broker: shard.nodeID.rawValue)
-            && leader?.inSyncReplicas.contains(follower) == false
+        leader?.inSyncReplicas.contains(follower) == false
+            && settings.throttledLeaders.contains(
+                partition: key.partition, broker: shard.nodeID.rawValue)
     }
 
     /// Whether what this follower gets counts for the followers' rate.

@@ -65,7 +65,7 @@ enum FetchHandler {
     private static func plan(
         _ use: FetchSessionUse, _ shard: Shard, _ access: Access?, _ terms: FetchTerms
     ) -> FetchPlan {
-        var answers = [FetchAnswer](repeating: FetchAnswer(), count: use.targets.count)
+        var answers = use.targets.indices.map { _ in FetchAnswer() }
         var found: [FetchPart] = []
         found.reserveCapacity(answers.count)
         var topic: (reference: TopicReference, id: TopicID?, isAllowed: Bool)?
@@ -139,19 +139,15 @@ extension Access {
 /// Answers by topic, in the order in which the topics come first.
 private struct AnsweredTopics {
     private(set) var list: [FetchResponseRenderer.Topic] = []
-    private var current = 0
-    /// Where topics stand that were left for another: partitions of a topic mostly come in one run.
-    private var left: [TopicReference: Int] = [:]
+    private var positions = Positions<TopicReference>()
 
     mutating func add(_ answer: FetchAnswer, of key: FetchKey) {
-        if list.isEmpty || list[current].reference != key.topic { go(to: key.topic) }
-        list[current].partitions.append((index: key.partition, answer: answer))
-    }
-
-    private mutating func go(to topic: TopicReference) {
-        if !list.isEmpty { left[list[current].reference] = current }
-        current = left[topic] ?? list.count
-        if current == list.count { list.append(.init(reference: topic, partitions: [])) }
+        let position = positions.position(of: key.topic)
+        if position < list.count {
+            list[position].partitions.append((key.partition, answer))
+        } else {
+            list.append(.init(reference: key.topic, partitions: [(key.partition, answer)]))
+        }
     }
 }
 

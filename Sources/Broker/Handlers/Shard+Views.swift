@@ -31,9 +31,9 @@ extension Shard {
         }
         let wait = TopicWait(topics: topics, body: body)
         topicWaits.append(wait)
-        loop.arm(at: loop.now + Self.topicWaitMax) { [weak self] in
+        loop.arm(at: loop.now + Self.topicWaitMax) {
             wait.finish()
-            self?.topicWaits.removeAll { $0.isDone }
+            self.topicWaits.removeAll { $0.isDone }
         }
     }
 

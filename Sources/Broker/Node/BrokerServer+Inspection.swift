@@ -156,6 +156,7 @@ extension BrokerServer {
             shard.cluster = nil
             // What waits there leads back through its request.
             shard.partitions = [:]
+            for fetcher in shard.fetchers.values { fetcher.connection = nil }
             shard.fetchers = [:]
             shard.groupCoordinators = [:]
             shard.topicWaits = []

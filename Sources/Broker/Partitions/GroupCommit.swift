@@ -42,7 +42,7 @@ final class GroupCommit {
     private func schedule(_ lane: Lane, _ directory: LogDirectoryHandle) {
         guard !lane.isSyncing, !lane.isArmed, !lane.dirty.isEmpty else { return }
         lane.isArmed = true
-        loop.atEndOfTurn { [weak self] in self?.begin(lane, directory) }
+        loop.atEndOfTurn { self.begin(lane, directory) }
     }
 
     private func begin(_ lane: Lane, _ directory: LogDirectoryHandle) {

@@ -194,7 +194,7 @@ extension Shard {
 
     private func openLater(_ key: PartitionKey) {
         if unopened.isEmpty {
-            loop.arm(at: loop.now + Self.openingPause) { [weak self] in self?.openWaiting() }
+            loop.arm(at: loop.now + Self.openingPause) { self.openWaiting() }
         }
         unopened.append(key)
     }
@@ -319,9 +319,7 @@ extension Shard {
     ) {
         guard let path = rename(name, in: directory, renaming) else { return }
         let round = directory.round
-        loop.arm(at: loop.now + delay) { [weak self] in
-            self?.removeDeleted([path], in: directory, since: round)
-        }
+        loop.arm(at: loop.now + delay) { self.removeDeleted([path], in: directory, since: round) }
     }
 
     /// The new path, durable soon; nil if there was nothing, or it could not be.
@@ -353,8 +351,8 @@ extension Shard {
         guard !paths.isEmpty, !directory.isOffline else { return }
         guard directory.areRowsGone(since: round) || directory.isFull else {
             cluster?.run { $0.checkpointsWanted?() }
-            loop.arm(at: loop.now + Self.removalPause) { [weak self] in
-                self?.removeDeleted(paths, in: directory, since: round)
+            loop.arm(at: loop.now + Self.removalPause) {
+                self.removeDeleted(paths, in: directory, since: round)
             }
             return
         }

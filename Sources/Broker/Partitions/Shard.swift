@@ -11,7 +11,7 @@ internal import Telemetry
 /// Everything one loop owns: its partitions, their fetchers, and the fetch sessions of its connections.
 ///
 /// A partition belongs to one shard for as long as the process runs, chosen by its key, so that nothing
-/// about it is ever locked.
+/// about it is ever locked. Nothing refers to it weakly (decision 0062).
 final class Shard {
     let index: Int
     let loop: any Loop
@@ -139,8 +139,7 @@ final class Shard {
 
     /// Begins what goes on by itself.
     func start() {
-        loop.arm(at: loop.now + PartitionGauges.interval) { [weak self] in
-            guard let self else { return }
+        loop.arm(at: loop.now + PartitionGauges.interval) {
             self.gauges.count(self)
             self.groupMetrics.count(
                 self.coordinatorsInOrder, work: self.node.coordinatorWork.count)
@@ -289,22 +288,25 @@ final class Shard {
         return results
     }
 
-    /// Parks a fetch: `watch` fires on the first change past the ends `seen`, at once if there was one already.
+    /// Parks a fetch: the watch fires on the first change past what a round has `seen`, at once if there was one.
     func watch(
-        _ parts: [FetchPart], seen: [Offset], for reader: FetchReader, _ watch: FetchWatch
-    ) {
-        for (part, seen) in zip(parts, seen) {
+        _ parts: [FetchPart], past seen: [FetchAnswer], for reader: FetchReader,
+        _ operation: LoopBound<FetchOperation>, round: Int
+    ) -> LoopBound<FetchWatch> {
+        let watch = FetchWatch(operation: operation, round: round, isFollower: reader.isFollower)
+        for part in parts {
             guard let partition = partitions[part.key],
                 partition.serves(reader),
-                partition.readableEnd(for: reader) == seen,
+                partition.readableEnd(for: reader) == seen[part.index].readableEnd,
                 !part.target.lacks(partition.highWatermark)
             else {
                 watch.fire()
-                return
+                break
             }
             if part.target.knownHighWatermark != Offset(.max) { watch.heedsHighWatermark = true }
             partition.fetchWatches.add(watch)
         }
+        return LoopBound(watch, on: loop)
     }
 
     // MARK: Followers and leaders

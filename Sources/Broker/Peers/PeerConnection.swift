@@ -106,9 +106,7 @@ final class PeerConnection {
             return
         }
         let correlationID = takeCorrelationID()
-        let timer = loop.arm(at: loop.now + timeout) { [weak self] in
-            self?.timedOut(correlationID)
-        }
+        let timer = loop.arm(at: loop.now + timeout) { self.timedOut(correlationID) }
         let clientID = clientID
         waiting.append(
             InFlight(
@@ -154,20 +152,18 @@ final class PeerConnection {
     private func sendWaiting(on connection: any Connection, _ offered: PeerVersions) {
         var frames: [OutgoingPiece] = []
         var refused: [(request: InFlight, error: PeerError)] = []
-        var sent: [InFlight] = []
         // What was sent before stands in front.
-        let first = (waiting.lastIndex { $0.sentIn != nil } ?? -1) + 1
-        for var request in waiting[first...] {
-            switch Self.frame(of: request, offered) {
+        var index = (waiting.lastIndex { $0.sentIn != nil } ?? -1) + 1
+        while index < waiting.count {
+            switch Self.frame(of: waiting[index], offered) {
             case .success(let (frame, version)):
-                request.sentIn = version
+                waiting[index].sentIn = version
                 frames.append(.bytes(frame))
-                sent.append(request)
+                index += 1
             case .failure(let error):
-                refused.append((request, error))
+                refused.append((waiting.remove(at: index), error))
             }
         }
-        waiting.replaceSubrange(first..., with: sent)
         if !frames.isEmpty { connection.send(frames) }
         for (request, error) in refused {
             loop.disarm(request.timer)

@@ -141,16 +141,16 @@ extension Shard {
     /// Whether a part of a transaction must wait for its coordinator; it is appended afterwards, if so.
     func holds(_ part: ProducePart, of batch: ProduceBatch, for partition: Partition) -> Bool {
         guard let wish = part.wish else { return false }
-        return transactions.enlistments.hold(wish, for: partition) { [weak self] code in
+        return transactions.enlistments.hold(wish, for: partition) { [unowned self] code in
             guard code == .none else {
                 let refusal = ProduceOutcome.failure(Self.told(code, to: batch.version))
-                let outcome = self?.answer(refusal, to: part) ?? refusal
+                let outcome = answer(refusal, to: part)
                 batch.operation.runGathered { $0.finished(part.index, outcome) }
                 return
             }
             var part = part
             part.isEnlisted = true
-            self?.produce(batch.with([part]))
+            produce(batch.with([part]))
         }
     }
 

@@ -81,7 +81,7 @@ final class ProduceOperation {
     private let finish: ([ProduceOutcome]) -> Void
 
     init(partCount: Int, finish: @escaping ([ProduceOutcome]) -> Void) {
-        outcomes = Array(repeating: nil, count: partCount)
+        outcomes = (0..<partCount).map { _ in nil }
         missing = partCount
         self.finish = finish
         if partCount == 0 { finish([]) }

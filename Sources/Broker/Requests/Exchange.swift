@@ -122,8 +122,10 @@ public final class Exchange: Sendable {
 
     private func deliver(_ answer: Answer) {
         switch origin {
+        case .connection(let connection, let slot) where connection.loop.isCurrent:
+            connection.take().answer(answer, to: self, slot: slot)
         case .connection(let connection, let slot):
-            connection.runGathered { $0.answer(answer, to: self, slot: slot) }
+            connection.postGathered { $0.answer(answer, to: self, slot: slot) }
         case .envelope(let wrap):
             guard case .pieces(let pieces) = answer, case .bytes(let frame)? = pieces.first else {
                 wrap(nil)

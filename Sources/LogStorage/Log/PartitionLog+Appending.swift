@@ -148,14 +148,13 @@ extension PartitionLog {
     }
 
     private func write(
-        _ bytes: SharedBytes, _ headers: ArraySlice<RecordBatchHeader>
+        _ bytes: SharedBytes, _ batches: ArraySlice<RecordBatchHeader>
     ) throws(LogError) {
-        guard !headers.isEmpty else { return }
+        guard !batches.isEmpty else { return }
         if !active.isOnDisk {
             try active.create()
             flushing.directoryChanges += 1
         }
-        let batches = Array(headers)
         let markers = try markers(in: bytes, batches)
         try active.append([bytes], batches, settings: configuration)
         for batch in batches {

@@ -64,7 +64,7 @@ extension PartitionLog {
     /// What control batches among `batches` say, before they are written. Most batches are none and
     /// cost nothing.
     func markers(
-        in bytes: SharedBytes, _ batches: [RecordBatchHeader]
+        in bytes: SharedBytes, _ batches: ArraySlice<RecordBatchHeader>
     ) throws(LogError) -> [Offset: EndTransactionMarker] {
         var markers: [Offset: EndTransactionMarker] = [:]
         guard producers != nil else { return markers }

@@ -121,7 +121,8 @@ final class Segment {
     /// checked offsets and room. If the write fails nothing changes, and what was written is cut
     /// off.
     func append(
-        _ parts: [SharedBytes], _ batches: [RecordBatchHeader], settings: LogConfiguration
+        _ parts: [SharedBytes], _ batches: ArraySlice<RecordBatchHeader>,
+        settings: LogConfiguration
     ) throws(LogError) {
         precondition(isOnDisk, "a segment is made before it is written")
         let file = try file()
