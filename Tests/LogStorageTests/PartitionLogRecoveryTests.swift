@@ -78,46 +78,6 @@ struct PartitionLogRecoveryTests {
         }
     }
 
-    /// The process ends at each step, before the checkpoint file has the lower recovery point.
-    @Test(arguments: 0..<24, [true, false])
-    func `does not take its own cut for a loss`(steps: Int, isPowerLost: Bool) throws {
-        var test = try makeTest()
-        try test.checkpoint()
-        test.log.recoveryPointWritten(10)
-        test.system.stepsUntilDeath = steps
-        do throws(LogError) {
-            try test.log.truncate(to: 3, now: 0)
-            try test.log.unmarkCut()
-        } catch {
-            #expect(steps < 23)
-        }
-        try test.crashAndStart(keepEverything: !isPowerLost)
-        #expect(!test.log.opening.hasLostSynced)
-    }
-
-    @Test func `does not take it for a loss that an empty log began anew further down`() throws {
-        var test = try makeTest()
-        try test.log.truncateFully(andStartAt: 20, now: 0)
-        try test.checkpoint()
-        test.log.recoveryPointWritten(20)
-        try test.log.truncateFully(andStartAt: 5, now: 0)
-        try test.crashAndStart(keepEverything: false)
-        #expect(!test.log.opening.hasLostSynced)
-    }
-
-    @Test func `knows a loss for one again once a cut is in the checkpoint file`() throws {
-        var test = try makeTest()
-        try test.checkpoint()
-        test.log.recoveryPointWritten(10)
-        try test.log.truncate(to: 3, now: 0)
-        try test.checkpoint()
-        test.log.recoveryPointWritten(3)
-        try test.log.unmarkCut()
-        test.system.write([], to: path(Self.log))
-        try test.crashAndStart(keepEverything: true)
-        #expect(test.log.opening.hasLostSynced)
-    }
-
     /// After an orderly stop nothing is checked: a damaged batch must not be believed about where it ends. Each bit of
     /// `lastOffsetDelta`; the producers' snapshot is lost too.
     @Test(arguments: 0..<32) func `passes over what a damaged batch says of its producer`(

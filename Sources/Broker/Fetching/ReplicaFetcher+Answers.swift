@@ -102,8 +102,8 @@ extension ReplicaFetcher {
         member.lag = max(0, data.highWatermark - partition.log.logEndOffset.rawValue)
         // Somebody may wait for all replicas to begin where the leader does.
         if member.toldStart != partition.log.logStartOffset { markChanged(member) }
-        guard !records.isEmpty, let follower = partition.follower else { return }
-        if follower.acknowledgedEnd == follower.logEnd {
+        guard !records.isEmpty, partition.follower != nil else { return }
+        if partition.mayPromiseEnd {
             markChanged(member)
         } else {
             member.isSyncing = true

@@ -102,8 +102,8 @@ extension ReplicaFetcher {
             member.toldIn = .max
             return nil
         }
-        guard follower.acknowledgedEnd == follower.logEnd else {
-            // Written before this leadership and not synced yet: ask once it is.
+        guard partition.mayPromiseEnd else {
+            // Cut, or written before this leadership, and not synced yet: ask once it is.
             member.isSyncing = true
             syncing += 1
             partition.syncIfNeeded()

@@ -103,8 +103,7 @@ final class ReplicaFetcher {
     func ready(_ partition: Partition) {
         guard syncing > 0, let member = members[partition.key], member.partition === partition
         else { return }
-        guard member.isSyncing, partition.follower.map({ $0.acknowledgedEnd == $0.logEnd }) == true
-        else { return }
+        guard member.isSyncing, partition.mayPromiseEnd else { return }
         member.isSyncing = false
         syncing -= 1
         markChanged(member)

@@ -250,9 +250,18 @@ final class Partition {
 
     // MARK: Progress
 
+    /// The log was cut, and that is not on the disk yet. A follower does not fetch on before: the high watermark that
+    /// it would hear of can reach the checkpoint file first, and vouch for old records that a power loss brings back.
+    var awaitsCut: Bool { log.isCutUnsynced && settings.flushBeforeAck }
+
+    /// Whether a follower's log is on the disk as it stands, as far as its topic asks for that.
+    var mayPromiseEnd: Bool {
+        follower.map { $0.acknowledgedEnd == $0.logEnd } == true && !awaitsCut
+    }
+
     /// Something below the log's end is not synced and must be before it counts.
     func syncIfNeeded() {
-        guard log.durableOffset < log.logEndOffset else {
+        guard log.durableOffset < log.logEndOffset || awaitsCut else {
             acknowledged(upTo: log.logEndOffset)
             return
         }

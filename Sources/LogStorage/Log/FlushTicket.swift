@@ -30,6 +30,8 @@ public struct FlushTicket: Sendable {
 struct FlushState {
     /// Counts up whenever the log is cut: earlier tickets are void.
     var generation = 0
+    /// The log was cut since its last sync, or may have been by a process that was killed.
+    var isCutUnsynced = false
     /// Creations, renames and removals in the log's directory, and how many of them are durable.
     var directoryChanges = 0
     var directorySynced = 0

@@ -8,6 +8,9 @@ internal import Ports
 /// that the recovery point may pass; it is taken once a minute, a commit for every turn with
 /// appends.
 extension PartitionLog {
+    /// Whether a power cut could bring back records that were cut off the end. The next commit ends that.
+    public var isCutUnsynced: Bool { flushing.isCutUnsynced && isOnDisk }
+
     /// What to sync so that everything appended until now is durable. Nil if it is.
     public func prepareFlush() -> FlushTicket? {
         guard isOnDisk, hasUnsynced else { return nil }
@@ -48,6 +51,7 @@ extension PartitionLog {
         flushing.directorySynced = max(flushing.directorySynced, ticket.directoryChanges)
         flushing.parentSynced = max(flushing.parentSynced, ticket.parentChanges)
         flushing.forget(ticket)
+        flushing.isCutUnsynced = false
         if ticket.isCheckpoint {
             flushing.epochsSaved = max(flushing.epochsSaved, ticket.epochsChanged)
             recoveryPoint = max(recoveryPoint, ticket.endOffset)
@@ -114,7 +118,7 @@ extension PartitionLog {
     private var areEpochsSaved: Bool { flushing.epochsSaved == flushing.epochsChanged }
 
     private var hasUnsynced: Bool {
-        durableOffset < logEndOffset || !flushing.waiting.isEmpty
+        durableOffset < logEndOffset || isCutUnsynced || !flushing.waiting.isEmpty
             || flushing.directorySynced < flushing.directoryChanges
             || flushing.parentSynced < flushing.parentChanges
     }

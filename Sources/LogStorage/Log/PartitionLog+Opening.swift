@@ -133,6 +133,7 @@ extension PartitionLog {
         }
         if opening.wasRecovered {
             durableOffset = min(max(history.recoveryPoint, logStartOffset), logEndOffset)
+            flushing.isCutUnsynced = true
             flushing.directoryChanges += 1
             flushing.parentChanges += 1
             flushing.note(try segments.recentFiles(above: durableOffset), upTo: logEndOffset)

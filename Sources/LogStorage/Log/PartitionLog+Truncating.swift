@@ -106,6 +106,7 @@ extension PartitionLog {
         durableOffset = min(durableOffset, end)
         if recoveryPoint > end { recoveryPoint = end }
         flushing.generation += 1
+        flushing.isCutUnsynced = true
         flushing.clip(to: end)
         if epochs.truncateEnd(at: end) { flushing.epochsChanged += 1 }
     }

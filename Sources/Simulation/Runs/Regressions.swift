@@ -38,7 +38,11 @@ public enum Regressions {
         (753, "a log believed where a damaged batch claims to end, and trapped when it rolled"),
         (985, "a follower waited half a minute on a connection that its leader did not know"),
         (198, "the nemesis took the power of a disk that lies"),
-        (423, "the checker believed in a state between two records of a batch"),
+        (
+            423,
+            "the checker believed in a state between two records of a batch; "
+                + "a power loss brought back what was cut off, below a checkpointed high watermark"
+        ),
         (192, "a sync of a directory that had been renamed took a whole disk offline"),
         (
             123,
