@@ -1,7 +1,7 @@
-import LogStorage
 import Model
 import TestSupport
 import Testing
+import WireMessages
 
 @testable import Broker
 
@@ -16,11 +16,12 @@ struct CutReplicaTests {
         try replica.append()
         replica.lead(by: 2, in: 1)
         replica.loop.run(.milliseconds(1))
-        #expect(replica.partition.mayPromiseEnd)
+        let fetcher = try #require(replica.shard.fetchers.values.first)
+        let asked = { fetcher.nextRequest().topics.flatMap(\.partitions).map(\.fetchOffset) }
+        #expect(asked() == [4])
         try replica.partition.truncate(divergingEpoch: 0, leaderEnd: 3)
-        #expect(replica.partition.log.logEndOffset == 3)
-        #expect(replica.partition.mayPromiseEnd == !isDurable)
+        #expect(asked() == (isDurable ? [] : [3]))
         replica.loop.run(.milliseconds(1))
-        #expect(replica.partition.mayPromiseEnd)
+        #expect(asked() == [3])
     }
 }

@@ -173,7 +173,11 @@ struct WorldTests {
         node.disk.deadDirectories = ["/data3"]
         node.start()
         #expect(time.pass(atMost: .seconds(5)) { node.isServing })
+        // Nor is it any newer for having been moved.
+        stage.move(of: node, to: "/data")
+        stage.workload.admin.electPreferredLeaders()
         #expect(!time.pass(atMost: .seconds(3)) { stage.state(of: stage.place)?.leader != nil })
+        #expect(stage.state(of: stage.place)?.directory(on: node.id) != node.directoryID)
         #expect(!stage.cluster.timeline.last(.max) { $0.contains("WaitsForDirectory") }.isEmpty)
         node.kill()
         node.disk.recover()

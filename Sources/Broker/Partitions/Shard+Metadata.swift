@@ -92,7 +92,7 @@ extension Shard {
     /// leaders of a directory that fails (KIP-858).
     func tellDirectory(of partition: Partition) {
         let directory = partition.directory
-        guard image.metadataVersion.hasDirectories, !directory.isOffline,
+        guard image.metadataVersion.hasDirectories, !directory.isOffline, !partition.isUnconfirmed,
             let state = image.partition(partition.key)
         else { return }
         guard state.directory(on: nodeID) != directory.id else {

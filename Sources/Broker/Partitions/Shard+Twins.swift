@@ -53,7 +53,8 @@ extension Shard {
             .warn, "replicaWaitsForDirectory", peer: partition.name.description,
             [
                 "directory": offline.path, "found": partition.directory.path(of: partition.name),
-                "cause": "the log that was found may be an old one, and is used when others lead",
+                "cause": "what was found may be an old log, and this replica might have to lead: "
+                    + "mend that disk, or take it out of log.dirs if the log was moved by hand",
             ])
         return true
     }
