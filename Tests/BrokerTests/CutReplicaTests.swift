@@ -1,3 +1,4 @@
+import LogStorage
 import Model
 import TestSupport
 import Testing
@@ -5,9 +6,26 @@ import WireMessages
 
 @testable import Broker
 
-/// Seed 423.
 @Suite("A follower whose log was cut")
 struct CutReplicaTests {
+    /// Seed 465: the leader answered at once for as long as its session had the partition, and nobody told the fetcher
+    /// of the end.
+    @Test func `leaves its session while it is held, and comes back however that ends`() throws {
+        let replica = try VirtualReplica(3)
+        replica.lead(by: 2, in: 1)
+        let fetcher = try #require(replica.shard.fetchers.values.first)
+        fetcher.sessionID = 7
+        #expect(fetcher.nextRequest().topics.count == 1)
+        try replica.partition.truncate(divergingEpoch: 0, leaderEnd: 2)
+        #expect(replica.partition.isHeld)
+        let held = fetcher.nextRequest()
+        #expect(held.topics.isEmpty && held.forgottenTopicsData.count == 1)
+        replica.partition.log.recoveryPointWritten(2)
+        replica.loop.run(.milliseconds(100))
+        #expect(fetcher.nextRequest().topics.flatMap(\.partitions).map(\.fetchOffset) == [2])
+    }
+
+    /// Seed 423.
     @Test(arguments: [true, false])
     func `fetches on when that is on the disk, if its topic asks for the disk`(
         isDurable: Bool

@@ -62,8 +62,8 @@ extension ReplicaFetcher {
             .map(\.partition.key)
     }
 
-    /// How long a partition that is throttled, or being repaired, is left out before it is looked at again.
-    private static let quotaPause = Duration.milliseconds(100)
+    /// How long a partition that is held, throttled or being repaired is left out before it is looked at again.
+    private static let lookPause = Duration.milliseconds(100)
 
     /// Leaves a partition out of the session, and takes it in again later.
     private func leaveOut(_ member: Member, for pause: Duration) {
@@ -93,13 +93,10 @@ extension ReplicaFetcher {
             untell(member)
             return nil
         }
-        guard !partition.isHeldBack, !partition.isBeingFilled else {
-            leaveOut(member, for: Self.quotaPause)
-            return nil
-        }
-        guard !partition.isHeld else {
-            // Told again when that is over; until then an answer would not be appended.
-            member.toldIn = .max
+        // An answer that is on its way must not be appended either.
+        if partition.isHeld { member.toldIn = .max }
+        guard !partition.isHeld, !partition.isHeldBack, !partition.isBeingFilled else {
+            leaveOut(member, for: Self.lookPause)
             return nil
         }
         guard partition.mayPromiseEnd else {

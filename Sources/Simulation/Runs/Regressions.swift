@@ -85,6 +85,7 @@ public enum Regressions {
             "the checker wanted a leader to step down whose disk hung, and two syncs in turn hung twice as long"
         ),
         (1_362, "a session went on promising what its follower had cut off, which joined the ISR"),
+        (465, "a follower was never asked for again whose hold had ended by itself"),
         (2_930, "a controller with a full disk gave leases after it was deposed"),
     ]
 
