@@ -25,6 +25,25 @@ struct CutReplicaTests {
         #expect(fetcher.nextRequest().topics.flatMap(\.partitions).map(\.fetchOffset) == [2])
     }
 
+    /// Seed 6003: the leader went on sending a near reader to it for what it had given up.
+    @Test func `tells its leader where it begins after retention, though nothing is written`()
+        throws
+    {
+        let replica = try VirtualReplica(3, ["log.retention.bytes=0"])
+        try replica.partition.log.roll(now: 0)
+        try replica.append()
+        replica.loop.run(.milliseconds(1))
+        replica.lead(by: 2, in: 1)
+        let fetcher = try #require(replica.shard.fetchers.values.first)
+        fetcher.sessionID = 7
+        let told = { fetcher.nextRequest().topics.flatMap(\.partitions).map(\.logStartOffset) }
+        #expect(told() == [0])
+        replica.shard.removeOldSegments()
+        replica.loop.run(.milliseconds(1))
+        let start = replica.partition.log.logStartOffset
+        #expect(start > 0 && told() == [start.rawValue])
+    }
+
     /// Seed 423.
     @Test(arguments: [true, false])
     func `fetches on when that is on the disk, if its topic asks for the disk`(

@@ -82,6 +82,25 @@ struct LogLoadingTests {
         #expect(shard.partitions[PartitionKey(id, 0)]?.log.logEndOffset == 11)
     }
 
+    /// Seed 5655: the power failed, and of the copy's two segments only the second was on the disk.
+    @Test func `is nothing of a copy behind a gap`() throws {
+        let (id, name) = (TopicID(UUID(high: 3, low: 4)), TopicPartition("events", 0))
+        let log = directories[0].handle.path(of: name)
+        let copy = directories[1].handle.path(ofFuture: name, UUID(high: 5, low: 6))
+        let batches = try [0, 1].map { try VirtualReplica.batch(of: 1, from: $0).array }
+        for (path, first) in [(log, batches[0]), (copy, [])] {
+            try disk.createDirectory(path, withParents: false)
+            disk.write(Array("version: 0\ntopic_id: \(id)".utf8), to: "\(path)/partition.metadata")
+            disk.write(first, to: "\(path)/00000000000000000000.log")
+            disk.write(batches[1], to: "\(path)/00000000000000000001.log")
+        }
+        shard.peers = [LoopBound(shard, on: loop)]
+        _ = try start()
+        let moved = try #require(shard.partitions[PartitionKey(id, 0)])
+        #expect(moved.directory === directories[1].handle)
+        #expect(moved.log.size == Int64(batches.joined().count))
+    }
+
     /// Two logs of one name, of which the second does not say whose it is.
     private func makeTwins() throws -> PartitionKey {
         let id = TopicID(UUID(high: 3, low: 4))

@@ -159,6 +159,39 @@ struct DamagePlayTests {
         stage.finish()
     }
 
+    /// Seed 4215: nothing is committed before somebody is in sync, and nobody comes to be before the hole is filled.
+    @Test func `is filled above the high watermark of a leader that has forgotten that`() throws {
+        var plan = ClusterPlan.separate(controllers: 3, brokers: 3)
+        plan.settings = [
+            "replica.high.watermark.checkpoint.interval.ms=600000",
+            "log.flush.offset.checkpoint.interval.ms=1000",
+        ]
+        let stage = Stage(515, plan, segmentBytes: 2_048)
+        let (time, checker) = (stage.cluster.time, stage.cluster.checker)
+        let leader = try stage.leader()
+        let behind = try stage.bystander()
+        let third = try #require(
+            stage.cluster.nodes.first { $0.role.isBroker && $0 !== leader && $0 !== behind })
+        _ = stage.sealedBatches(of: leader, atLeast: 4)
+        behind.kill()
+        time.pass(.seconds(4))
+        let batch = try #require(checker.repairable(stage.place, on: leader.id).last)
+        third.kill()
+        time.pass(.seconds(1))
+        leader.kill()
+        let lastOffsetDelta = 23
+        #expect(
+            leader.disk.flipBit(
+                3, ofByte: batch.bytes.lowerBound + lastOffsetDelta, in: batch.path))
+        checker.noteDamage(of: stage.place, on: leader.id)
+        leader.disk.remove("/data/replication-offset-checkpoint")
+        leader.start()
+        #expect(time.pass(atMost: .seconds(5)) { leader.isServing })
+        behind.start()
+        #expect(time.pass(atMost: .seconds(30)) { stage.state(of: stage.place)?.isr.count == 2 })
+        stage.finish()
+    }
+
     /// The next round of the scrubber is far.
     @Test func `is filled as soon as somebody is back who has it`() throws {
         var plan = ClusterPlan.separate(controllers: 3, brokers: 3)

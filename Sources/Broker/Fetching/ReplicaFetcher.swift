@@ -110,7 +110,7 @@ final class ReplicaFetcher {
         pumpSoon()
     }
 
-    /// The partition's log was cut: its fetch position is another.
+    /// The partition's log ends or begins elsewhere than the leader was told.
     func again(_ partition: Partition) {
         guard members[partition.key]?.partition === partition else { return }
         markChanged(partition.key)

@@ -95,10 +95,20 @@ extension Partition {
     private func resumed(_ copy: PartitionLog) throws(LogError) -> PartitionLog {
         copy.configuration = settings.log
         // The log may have been compacted while nothing went into the copy.
-        if settings.cleaning != nil || log.cleanedUpTo > log.logStartOffset {
+        if settings.cleaning != nil || log.cleanedUpTo > log.logStartOffset || !begins(with: copy) {
             try copy.truncateFully(andStartAt: log.logStartOffset, now: shard.loop.wallTime)
         }
         return copy
+    }
+
+    /// Whether the log has all that the copy has, from its own start on. A power loss leaves of each what it pleases,
+    /// and may undo a truncation; but logs that agree in the epoch of a record agree up to there (KIP-101).
+    private func begins(with copy: PartitionLog) -> Bool {
+        guard let epoch = copy.latestEpoch, copy.logStartOffset <= log.logStartOffset else {
+            return false
+        }
+        let own = log.endOffset(of: epoch)
+        return own.epoch == epoch && own.offset >= copy.logEndOffset
     }
 
     private func emptyCopy(in target: LogDirectoryHandle) throws(LogError) -> PartitionLog {

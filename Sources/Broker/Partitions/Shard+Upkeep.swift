@@ -98,6 +98,8 @@ extension Shard {
                 "logStart": partition.log.logStartOffset.rawValue,
             ])
         partition.fetchWatches.noteChange()
+        // A leader sends readers to a follower for what it believes that to have (KIP-392).
+        fetchAgain(partition)
         remove(removal, of: partition)
     }
 

@@ -331,7 +331,7 @@ final class Shard {
         fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.ready(partition)
     }
 
-    /// A follower's log was cut: its fetch position is another.
+    /// A follower's log ends or begins elsewhere than its leader was told.
     func fetchAgain(_ partition: Partition) {
         guard case .follower(let leader) = partition.role else { return }
         fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.again(partition)

@@ -107,7 +107,9 @@ final class LogScrubber {
                 partition.suspicionEnded(in: offset..<offset.next)
                 continue
             }
-            guard let scan = log.scan(at: offset, below: partition.highWatermark) else {
+            // A leader's high watermark may wait for the very followers whom the damage holds up.
+            let bound = partition.leader == nil ? partition.highWatermark : log.logEndOffset
+            guard let scan = log.scan(at: offset, below: bound) else {
                 closeSegment(of: partition, at: offset)
                 lookAgain()
                 continue

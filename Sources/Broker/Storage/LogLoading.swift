@@ -380,11 +380,9 @@ final class LogLoading: Sendable {
         for (name, path) in contents?.futures ?? [] {
             handle.background.perform { [self] in
                 do throws(LogError) {
-                    // A copy of a compacted log has its gaps.
+                    // It ends at its first gap, which a power loss may have made. That of a compacted log begins anew.
                     let opened = try PartitionLog.open(
-                        name, topicID: nil, in: path,
-                        history: LogHistory(cleanedUpTo: Offset(.max)),
-                        on: node.world.fileSystem, now: now)
+                        name, topicID: nil, in: path, on: node.world.fileSystem, now: now)
                     guard let id = opened.topicID else {
                         log.warn("directoryIgnored", ["path": path])
                         return

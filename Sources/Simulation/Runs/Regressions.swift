@@ -86,6 +86,12 @@ public enum Regressions {
         ),
         (1_362, "a session went on promising what its follower had cut off, which joined the ISR"),
         (465, "a follower was never asked for again whose hold had ended by itself"),
+        (
+            4_215,
+            "a leader did not repair what lay above a high watermark that waited for the repair"
+        ),
+        (5_655, "a move went on with a copy of which a power loss had emptied a segment"),
+        (6_003, "a leader sent a reader to a follower for ever whose retention had gone further"),
         (2_930, "a controller with a full disk gave leases after it was deposed"),
     ]
 

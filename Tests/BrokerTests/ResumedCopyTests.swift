@@ -1,0 +1,42 @@
+import LogStorage
+import Model
+import Ports
+import Records
+import TestSupport
+import Testing
+
+@testable import Broker
+
+/// The log has six records of epoch 0.
+@Suite("The copy that an earlier process has made of a log")
+struct ResumedCopyTests {
+    /// Where the copy ends when the move goes on.
+    private func resumedEnd(of offsets: Range<Int64>, epoch: LeaderEpoch = 0) throws -> Offset? {
+        let replica = try VirtualReplica(6)
+        let (partition, target) = (replica.partition, replica.directories[1])
+        let copy = try PartitionLog.open(
+            partition.name, topicID: partition.key.topicID,
+            in: target.path(ofFuture: partition.name, UUID(high: 5, low: 6)), on: replica.disk,
+            now: 0)
+        try copy.truncateFully(andStartAt: Offset(offsets.lowerBound), now: 0)
+        for _ in offsets {
+            var batch = try RecordBatchView(VirtualReplica.batch(of: 1, from: 0))
+            _ = try copy.append(&batch, epoch: epoch, now: 0)
+        }
+        partition.move(to: target, resuming: copy)
+        return partition.future?.log.logEndOffset
+    }
+
+    @Test func `is gone on with if the log begins with it`() throws {
+        #expect(try resumedEnd(of: 0..<4) == 4)
+    }
+
+    @Test func `begins anew if it has what the log has lost, or has replaced`() throws {
+        #expect(try resumedEnd(of: 0..<8) == 0)
+        #expect(try resumedEnd(of: 0..<4, epoch: 1) == 0)
+    }
+
+    @Test func `begins anew if it lacks the beginning`() throws {
+        #expect(try resumedEnd(of: 2..<4) == 0)
+    }
+}
