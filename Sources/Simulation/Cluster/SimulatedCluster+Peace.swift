@@ -1,4 +1,5 @@
 internal import Model
+internal import Wire
 
 /// What runs do to whole nodes, beside killing and pausing them.
 extension SimulatedCluster {
@@ -10,11 +11,12 @@ extension SimulatedCluster {
         }
     }
 
-    /// One of the connections over which a node hears of the controller is late.
+    /// The metadata comes late to a node, and the controller's answers to what it asks do not.
     func delayNews(to node: SimulatedNode, by length: Duration) {
         guard let controller else { return }
-        network.delayOne(
-            from: controller.host, to: node.host, port: SimulatedNode.controllerPort, by: length)
+        network.delayAll(
+            from: controller.host, to: node.host, port: SimulatedNode.controllerPort,
+            answering: .fetch, by: length)
     }
 
     /// All links are whole, and all nodes run.

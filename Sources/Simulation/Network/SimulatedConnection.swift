@@ -57,6 +57,8 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     private var isReading = true
     private var isReadPlanned = false
     private var cutter: FrameCutter
+    /// At the end that was accepted: the API of the last request that has come.
+    private(set) var lastRequestKey: Int16?
     private var lastActivity = Instant.zero
 
     init(
@@ -379,6 +381,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     private func tell(_ frame: SharedBytes) {
         guard let tap = network.tap else { return }
         if isAccepted {
+            if frame.count >= 2 { lastRequestKey = frame.integer(at: 0) }
             guard let remote else { return }
             tap.requestArrived(
                 frame, at: process.host, port: port, connection: remote.number)

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Model
 internal import Ports
+internal import Wire
 
 /// The hosts of a world, who listens where, and which links are cut.
 ///
@@ -100,30 +101,29 @@ public final class SimulatedNetwork: @unchecked Sendable {
 
     /// One of the connections from `host` to `other` loses what it is given and sends it again for so long, while the
     /// others go on: what is told over them overtakes it.
-    ///
-    /// - Parameter port: only connections are meant that `other` has opened to this port of `host`.
-    public func delayOne(
-        from host: String, to other: String, port: UInt16? = nil, by length: Duration
-    ) {
-        let candidates = connections(from: host, to: other, port: port)
+    public func delayOne(from host: String, to other: String, by length: Duration) {
+        let candidates = connections(from: host, to: other)
         guard !candidates.isEmpty else { return }
         candidates[time.draw(0...candidates.count - 1)].delay(until: time.now + length)
     }
 
-    /// The same for all of them. One that is made later is not late.
-    func delayAll(from host: String, to other: String, port: UInt16, by length: Duration) {
-        for connection in connections(from: host, to: other, port: port) {
+    /// The same for all that `other` has opened to that port of `host`. One that is made later is not late.
+    ///
+    /// - Parameter key: only those are meant over which a request of this API has come last.
+    func delayAll(
+        from host: String, to other: String, port: UInt16, answering key: ApiKey? = nil,
+        by length: Duration
+    ) {
+        for connection in connections(from: host, to: other)
+        where connection.isAccepted && connection.port == port
+            && (key == nil || connection.lastRequestKey == key?.rawValue)
+        {
             connection.delay(until: time.now + length)
         }
     }
 
-    private func connections(
-        from host: String, to other: String, port: UInt16?
-    ) -> [SimulatedConnection] {
-        connections.filter {
-            $0.process.host == host && $0.remoteHost == other && !$0.isClosed
-                && (port == nil || $0.isAccepted && $0.port == port)
-        }
+    private func connections(from host: String, to other: String) -> [SimulatedConnection] {
+        connections.filter { $0.process.host == host && $0.remoteHost == other && !$0.isClosed }
     }
 
     func isCut(from: String, to: String) -> Bool {

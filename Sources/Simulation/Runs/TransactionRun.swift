@@ -102,8 +102,7 @@ public final class TransactionRun {
         admin.assign([next] + others.map(\.id), to: place) { [self] in
             let pause = Duration.milliseconds(cluster.draw(50...1_500))
             for late in others where late.id != leader {
-                // One of them is that of the metadata, most likely.
-                for _ in 0..<3 { cluster.delayNews(to: late, by: pause) }
+                cluster.delayNews(to: late, by: pause)
             }
             admin.electPreferredLeaders()
         }
