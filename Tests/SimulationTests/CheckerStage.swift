@@ -154,7 +154,7 @@ final class CheckerStage {
         _ node: Int32, life: Int = 1, leads: Bool = true, epoch: Int32 = 0,
         partitionEpoch: Int32 = 0, isr: [Int32] = [1, 2], end: Int64, highWatermark: Int64,
         isCompacted: Bool = false, newestEpochStart: Int64? = nil, start: Int64 = 0,
-        in directory: String = "/data"
+        cleanedUpTo: Int64 = 0, in directory: String = "/data"
     ) {
         checker.observe(
             ReplicaFacts(
@@ -165,7 +165,7 @@ final class CheckerStage {
                 highWatermark: Offset(highWatermark), isCompacted: isCompacted,
                 directory: directory,
                 newestEpochStart: newestEpochStart.map { Offset($0) },
-                logStartOffset: Offset(start)),
+                logStartOffset: Offset(start), cleanedUpTo: Offset(cleanedUpTo)),
             of: .init(node: BrokerID(node), number: life))
     }
 

@@ -151,6 +151,17 @@ struct PartitionRuleTests {
         #expect(stage.broken == [.recoveryPointsHold])
     }
 
+    @Test func `by a compaction above the recovery point`() throws {
+        for offset in 0...1 as ClosedRange<Int64> { try stage.write(1, offset) }
+        try stage.writeRecoveryPoint(1, 1)
+        for cleaned in 0...1 as ClosedRange<Int64> {
+            stage.see(1, end: 2, highWatermark: 0, cleanedUpTo: cleaned)
+        }
+        #expect(stage.broken.isEmpty)
+        stage.see(1, end: 2, highWatermark: 0, cleanedUpTo: 2)
+        #expect(stage.broken == [.recoveryPointsHold])
+    }
+
     @Test func `by a log that gives up what is to be kept, or is not committed`() throws {
         for offset in 0...1 as ClosedRange<Int64> {
             for node in 1...2 { try stage.write(node, offset, base: offset) }

@@ -55,12 +55,15 @@ public struct ReplicaFacts: Equatable, Sendable {
     /// Where the newest epoch begins that the log knows of.
     public let newestEpochStart: Offset?
     public let logStartOffset: Offset
+    /// Everything below was compacted.
+    public let cleanedUpTo: Offset
 
     public init(
         key: PartitionKey, partition: TopicPartition, isLeader: Bool, leaderEpoch: LeaderEpoch,
         partitionEpoch: PartitionEpoch, inSyncReplicas: [BrokerID], logEndOffset: Offset,
         highWatermark: Offset, flushesBeforeAck: Bool = true, isCompacted: Bool = false,
-        directory: String, newestEpochStart: Offset? = nil, logStartOffset: Offset = .zero
+        directory: String, newestEpochStart: Offset? = nil, logStartOffset: Offset = .zero,
+        cleanedUpTo: Offset = .zero
     ) {
         self.key = key
         self.partition = partition
@@ -75,6 +78,7 @@ public struct ReplicaFacts: Equatable, Sendable {
         self.directory = directory
         self.newestEpochStart = newestEpochStart
         self.logStartOffset = logStartOffset
+        self.cleanedUpTo = cleanedUpTo
     }
 }
 
@@ -89,6 +93,7 @@ public struct ReplicaGlance: Equatable, Sendable {
     fileprivate let highWatermark: Offset
     fileprivate let newestEpochStart: Offset?
     fileprivate let logStartOffset: Offset
+    fileprivate let cleanedUpTo: Offset
     fileprivate let flushesBeforeAck: Bool
     fileprivate let isCompacted: Bool
     fileprivate let directory: ObjectIdentifier
@@ -189,7 +194,8 @@ extension Partition {
             partitionEpoch: leader?.partitionEpoch ?? assigned.partitionEpoch,
             logEndOffset: log.logEndOffset, highWatermark: highWatermark,
             newestEpochStart: log.latestEpochEntry?.startOffset, logStartOffset: log.logStartOffset,
-            flushesBeforeAck: settings.flushBeforeAck, isCompacted: settings.cleaning != nil,
+            cleanedUpTo: log.cleanedUpTo, flushesBeforeAck: settings.flushBeforeAck,
+            isCompacted: settings.cleaning != nil,
             directory: ObjectIdentifier(directory))
     }
 
@@ -201,6 +207,7 @@ extension Partition {
             inSyncReplicas: leader?.inSyncReplicas ?? [], logEndOffset: log.logEndOffset,
             highWatermark: highWatermark, flushesBeforeAck: settings.flushBeforeAck,
             isCompacted: settings.cleaning != nil, directory: directory.path,
-            newestEpochStart: log.latestEpochEntry?.startOffset, logStartOffset: log.logStartOffset)
+            newestEpochStart: log.latestEpochEntry?.startOffset, logStartOffset: log.logStartOffset,
+            cleanedUpTo: log.cleanedUpTo)
     }
 }

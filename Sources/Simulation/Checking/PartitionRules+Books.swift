@@ -11,6 +11,20 @@ extension PartitionRules {
         checkEpochs(facts, life, track, before)
         guard let before, before.directory == facts.directory else { return }
         checkRecoveryPoint(facts, life, track, from: before.logEndOffset)
+        if facts.cleanedUpTo > before.cleanedUpTo { checkCompaction(facts, life, track) }
+    }
+
+    /// A recovery takes offsets that are missing for damage, so it must not come by what was compacted (decision 0020).
+    /// Of a log that has just been moved the file says nothing, and then gaps are believed.
+    private func checkCompaction(
+        _ facts: ReplicaFacts, _ life: Checker.Life, _ track: PartitionTrack
+    ) {
+        let point = disks.recoveryPoint(of: life.node, track.name)
+        guard point > .zero, facts.cleanedUpTo > point else { return }
+        violations.report(
+            .recoveryPointsHold,
+            "\(track.name): node \(life.node.rawValue) has compacted up to "
+                + "\(facts.cleanedUpTo.rawValue), and a recovery would begin at \(point.rawValue)")
     }
 
     /// A leader notes its epoch where its first record will be; that one begins at the end.

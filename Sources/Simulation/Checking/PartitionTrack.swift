@@ -15,6 +15,7 @@ final class PartitionTrack {
         let directory: String
         let newestEpochStart: Offset?
         let logStartOffset: Offset
+        let cleanedUpTo: Offset
 
         init(_ facts: ReplicaFacts) {
             isLeader = facts.isLeader
@@ -26,6 +27,7 @@ final class PartitionTrack {
             directory = facts.directory
             newestEpochStart = facts.newestEpochStart
             logStartOffset = facts.logStartOffset
+            cleanedUpTo = facts.cleanedUpTo
         }
     }
 
