@@ -82,6 +82,23 @@ struct LogLoadingTests {
         #expect(shard.partitions[PartitionKey(id, 0)]?.log.logEndOffset == 11)
     }
 
+    /// Seed 771: no directory has a row of it.
+    @Test(arguments: [true, false])
+    func `is all of a compacted log that has just moved, by its mark`(isMarked: Bool) throws {
+        for open in directories { _ = try open.directory.takeContents() }
+        let id = TopicID(UUID(high: 3, low: 4))
+        let path = "/other/events-0"
+        try disk.createDirectory(path, withParents: false)
+        disk.write(Array("version: 0\ntopic_id: \(id)".utf8), to: "\(path)/partition.metadata")
+        for base in [10, 20, 30] as [Int64] {
+            let batch = try VirtualReplica.batch(of: 1, from: Offset(base))
+            disk.write(batch.array, to: "\(path)/000000000000000000\(base).log")
+        }
+        if isMarked { disk.write([], to: "\(path)/.martlet_copied.21") }
+        _ = try start()
+        #expect(shard.partitions[PartitionKey(id, 0)]?.log.logEndOffset == (isMarked ? 21 : 11))
+    }
+
     /// Seed 5655: the power failed, and of the copy's two segments only the second was on the disk.
     @Test func `is nothing of a copy behind a gap`() throws {
         let (id, name) = (TopicID(UUID(high: 3, low: 4)), TopicPartition("events", 0))

@@ -218,6 +218,7 @@ final class FutureReplica {
     private func reached() throws(LogError) {
         let source = partition.log
         guard state == .copying else {
+            if partition.mayHaveGaps { try log.markCopy() }
             let left = fromSource { () throws(LogError) in
                 try partition.noteMove(to: directory)
                 let id = UUID.random { partition.shard.node.world.entropy.next() }

@@ -91,11 +91,15 @@ extension Partition {
         }
     }
 
+    /// The log is compacted, or was.
+    var mayHaveGaps: Bool { settings.cleaning != nil || log.cleanedUpTo > log.logStartOffset }
+
     /// What an earlier process has copied, if it still fits.
     private func resumed(_ copy: PartitionLog) throws(LogError) -> PartitionLog {
         copy.configuration = settings.log
+        try copy.unmarkCopy()
         // The log may have been compacted while nothing went into the copy.
-        if settings.cleaning != nil || log.cleanedUpTo > log.logStartOffset || !begins(with: copy) {
+        if mayHaveGaps || !begins(with: copy) {
             try copy.truncateFully(andStartAt: log.logStartOffset, now: shard.loop.wallTime)
         }
         return copy

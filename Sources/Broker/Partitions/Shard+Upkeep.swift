@@ -37,6 +37,7 @@ extension Shard {
             if waited, !partition.log.isRecoveryPointLowered { fetchAgain(partition) }
             do throws(LogError) {
                 try partition.log.unmarkCut()
+                try partition.log.unmarkCopy()
             } catch {
                 partition.storageFailed(error)
             }

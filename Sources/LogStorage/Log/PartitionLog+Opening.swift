@@ -81,6 +81,7 @@ extension PartitionLog {
         _ names: [String], _ history: LogHistory, _ now: Timestamp
     ) throws(LogError) {
         isCutMarked = names.contains(Self.cutMark)
+        copiedUpTo = Self.copiedEnd(in: names)
         let files = try sweep(names)
         try loadEpochs()
         let bases = files.filter { $0.kind == .log }.map(\.offset).sorted()

@@ -69,8 +69,8 @@ extension PartitionLog {
             opening.fault = opening.fault ?? checked.fault.map { "\($0)" }
         }
         guard let next else { return true }
-        let isGap =
-            segment.nextOffset < next && next > history.cleanedUpTo && !history.areGapsBelieved
+        let compactedEnd = max(history.cleanedUpTo, copiedUpTo ?? .zero)
+        let isGap = segment.nextOffset < next && next > compactedEnd && !history.areGapsBelieved
         guard checked.cutOff == 0, segment.nextOffset <= next, !isGap else { return false }
         if segment.nextOffset < next { opening.hasGaps = true }
         let files = try segment.seal()

@@ -61,6 +61,8 @@ public final class PartitionLog {
     public internal(set) var recoveryPointKept: Offset
     /// The directory may hold `cutMark`.
     var isCutMarked = false
+    /// What the mark of a copy says, while the directory holds one.
+    var copiedUpTo: Offset?
 
     /// Everything below was compacted: what to write to the cleaner's checkpoint.
     public internal(set) var cleanedUpTo = Offset.zero

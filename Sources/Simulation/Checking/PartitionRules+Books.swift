@@ -15,7 +15,7 @@ extension PartitionRules {
     }
 
     /// A recovery takes offsets that are missing for damage, so it must not come by what was compacted (decision 0020).
-    /// Of a log that has just been moved the file says nothing, and then gaps are believed.
+    /// Of a log that has just been moved the file says nothing, and a mark vouches for it.
     private func checkCompaction(
         _ facts: ReplicaFacts, _ life: Checker.Life, _ track: PartitionTrack
     ) {

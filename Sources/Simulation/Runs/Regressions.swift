@@ -92,6 +92,10 @@ public enum Regressions {
         ),
         (5_655, "a move went on with a copy of which a power loss had emptied a segment"),
         (6_003, "a leader sent a reader to a follower for ever whose retention had gone further"),
+        (
+            771,
+            "a compacted log that had moved was at the mercy of a recovery until the next checkpoint"
+        ),
         (2_930, "a controller with a full disk gave leases after it was deposed"),
     ]
 

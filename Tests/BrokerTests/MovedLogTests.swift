@@ -40,3 +40,17 @@ struct ResumedCopyTests {
         #expect(try resumedEnd(of: 2..<4) == 0)
     }
 }
+
+@Suite("A compacted log that has moved")
+struct MovedCompactedLogTests {
+    @Test func `is marked until the checkpoint file of its new directory has it`() throws {
+        let replica = try VirtualReplica(6, ["log.cleanup.policy=compact"])
+        let (partition, target) = (replica.partition, replica.directories[1])
+        partition.move(to: target)
+        replica.loop.run(.milliseconds(100))
+        let mark = "/other/orders-0/.martlet_copied.6"
+        #expect(partition.directory === target && replica.disk.exists(mark))
+        replica.shard.recoveryPointsWritten([partition.name: 6], in: target.id, of: 0)
+        #expect(!replica.disk.exists(mark))
+    }
+}
