@@ -1,3 +1,4 @@
+import Bytes
 import Model
 import Simulation
 import Testing
@@ -72,5 +73,28 @@ struct QuorumPlayTests {
         }
         #expect(stage.cluster.controller === leader)
         stage.finish()
+    }
+
+    /// The end of the write and the end of its pause come in one turn, in that order.
+    @Test func `is found by a broker that was slow to write a term without a leader`() throws {
+        let cluster = SimulatedCluster(seed: 9, .separate(controllers: 3, brokers: 1))
+        let (voters, broker) = (cluster.nodes[..<3], cluster[4])
+        for voter in voters { voter.start() }
+        #expect(cluster.time.pass(atMost: .seconds(5)) { cluster.controller != nil })
+        let leader = try #require(cluster.controller)
+        for voter in voters where voter !== leader { voter.kill() }
+        cluster.time.pass(.seconds(4))
+        broker.start()
+        let hasWritten = cluster.time.pass(atMost: .seconds(5)) {
+            let state = broker.disk.bytes(of: "/data/__cluster_metadata-0/quorum-state")
+            return state?.utf8?.contains("\"leaderEpoch\":2") == true
+        }
+        #expect(hasWritten)
+        broker.pause()
+        cluster.time.pass(.seconds(3))
+        broker.resume()
+        cluster.time.pass(.milliseconds(10))
+        for voter in voters { voter.start() }
+        #expect(cluster.allServe(within: .seconds(10)))
     }
 }

@@ -42,6 +42,8 @@ final class RaftDriver {
     private(set) var isSuspended = false
     private(set) var isRunning = false
     private var timer: (id: TimerID, at: Instant)?
+    /// When the mind last heard of an event, and so did all that was due.
+    private var toldAt = Instant.zero
     private var isSyncing = false
     private var isSyncArmed = false
     private(set) var isStopped = false
@@ -123,8 +125,7 @@ final class RaftDriver {
     /// Takes one step; false if nothing is left.
     private func performNext() -> Bool {
         if !urgent.isEmpty {
-            let event = urgent.removeFirst()
-            event(&raft, loop.now, &effects)
+            tell(urgent.removeFirst())
         } else if effectsDone < effects.count {
             effectsDone += 1
             perform(effects[effectsDone - 1])
@@ -132,10 +133,14 @@ final class RaftDriver {
             effects.removeAll(keepingCapacity: true)
             effectsDone = 0
             guard !events.isEmpty else { return false }
-            let event = events.removeFirst()
-            event(&raft, loop.now, &effects)
+            tell(events.removeFirst())
         }
         return true
+    }
+
+    private func tell(_ event: Event) {
+        toldAt = loop.now
+        event(&raft, toldAt, &effects)
     }
 
     /// Holds everything back until `resume`, while an effect is performed off the loop.
@@ -168,8 +173,8 @@ final class RaftDriver {
     }
 
     private func scheduleDeadline() {
-        let now = loop.now
-        let next = look { $0.nextDeadline(after: now) }
+        // Not after now: what has become due while an effect waited for the disk is still to be done.
+        let next = look { [toldAt] in $0.nextDeadline(after: toldAt) }
         if let timer {
             guard timer.at != next else { return }
             loop.disarm(timer.id)
