@@ -221,11 +221,8 @@ extension PartitionChange {
         func isKept(_ broker: BrokerID) -> Bool {
             isr.contains(broker) || eligible.contains(broker) || lastKnown.contains(broker)
         }
-        func wasKept(_ broker: BrokerID) -> Bool {
-            partition.isr.contains(broker) || partition.eligibleLeaderReplicas.contains(broker)
-                || partition.lastKnownELR.contains(broker)
-        }
-        for (index, broker) in replicas.enumerated() where wasKept(broker) && !isKept(broker) {
+        for (index, broker) in replicas.enumerated()
+        where partition.counts(on: broker) && !isKept(broker) {
             if let home = newHomes[broker] { directories[index] = home }
         }
     }

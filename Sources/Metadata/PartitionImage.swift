@@ -41,6 +41,12 @@ public struct PartitionImage: Hashable, Sendable {
     /// Whether a reassignment is under way.
     public var isReassigning: Bool { !addingReplicas.isEmpty || !removingReplicas.isEmpty }
 
+    /// Whether `broker` may be made leader for what it holds: it is in sync, eligible, or the last one known (KIP-966).
+    public func counts(on broker: BrokerID) -> Bool {
+        isr.contains(broker) || eligibleLeaderReplicas.contains(broker)
+            || lastKnownELR.contains(broker)
+    }
+
     /// Where the replica on `broker` lies; nil if it has none there.
     public func directory(on broker: BrokerID) -> DirectoryID? {
         guard let index = replicas.firstIndex(of: broker) else { return nil }

@@ -139,10 +139,7 @@ extension ReplicaFetcher {
         member.failures += 1
         member.pausedUntil = until
         markChanged(key)
-        shard.loop.arm(at: until) {
-            self.markChanged(key)
-            self.pumpSoon()
-        }
+        askAgain(key, at: until)
     }
 
     /// The leader no longer has what follows our end: begin anew where it begins.

@@ -67,12 +67,8 @@ extension ReplicaFetcher {
 
     /// Leaves a partition out of the session, and takes it in again later.
     private func leaveOut(_ member: Member, for pause: Duration) {
-        let key = member.partition.key
         untell(member)
-        shard.loop.arm(at: shard.loop.now + pause) {
-            self.markChanged(key)
-            self.pumpSoon()
-        }
+        askAgain(member.partition.key, at: shard.loop.now + pause)
     }
 
     /// The leader's session has to forget a partition, if it knows of it.

@@ -117,6 +117,13 @@ final class ReplicaFetcher {
         pumpSoon()
     }
 
+    func askAgain(_ key: PartitionKey, at time: Instant) {
+        shard.loop.arm(at: time) {
+            self.markChanged(key)
+            self.pumpSoon()
+        }
+    }
+
     func markChanged(_ key: PartitionKey) {
         if let member = members[key] { markChanged(member) }
     }

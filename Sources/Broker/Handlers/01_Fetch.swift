@@ -65,6 +65,7 @@ enum FetchHandler {
     private static func plan(
         _ use: FetchSessionUse, _ shard: Shard, _ access: Access?, _ terms: FetchTerms
     ) -> FetchPlan {
+        // Not `Array(repeating:)`, which looks the type up each time.
         var answers = use.targets.indices.map { _ in FetchAnswer() }
         var found: [FetchPart] = []
         found.reserveCapacity(answers.count)

@@ -61,16 +61,14 @@ final class ISRChanges {
         var request = AlterPartitionRequest()
         request.brokerID = node.configuration.nodeID.rawValue
         request.brokerEpoch = brokerEpoch.rawValue
-        var positions: [TopicID: Int] = [:]
+        var topics = Positions<TopicID>()
         for proposal in proposals {
-            let id = proposal.key.topicID
-            if positions[id] == nil {
-                positions[id] = request.topics.count
+            let position = topics.position(of: proposal.key.topicID)
+            if position == request.topics.count {
                 var topic = AlterPartitionRequest.TopicData()
-                topic.topicID = id.uuid
+                topic.topicID = proposal.key.topicID.uuid
                 request.topics.append(topic)
             }
-            guard let position = positions[id] else { continue }
             request.topics[position].partitions.append(partition(proposal))
         }
         return request

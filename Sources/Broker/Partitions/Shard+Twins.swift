@@ -37,7 +37,8 @@ extension Shard {
         guard logs.count > 1 else { return logs.first }
         let told = state?.directory(on: nodeID)
         if let named = logs.first(where: { $0.directory.id == told }) { return named }
-        // The process ended before the controller had heard where.
+        // The process ended before the controller had heard where. Any log will do for a replica that nobody counts
+        // on: it is cut to what the leader has.
         guard state?.counts(on: nodeID) != true else { return nil }
         return logs.max { $0.log.logEndOffset < $1.log.logEndOffset }
     }
@@ -63,13 +64,4 @@ extension Shard {
 extension Partition {
     /// The metadata has not named it yet, and a directory is offline that may hold another log of the replica.
     var isUnconfirmed: Bool { assigned.partitionEpoch < .zero && shard.storage.hasOffline }
-}
-
-extension PartitionImage {
-    /// Whether the broker may be made leader for what it holds. Any log will do for a replica that nobody counts on: it
-    /// is cut to what the leader has.
-    fileprivate func counts(on broker: BrokerID) -> Bool {
-        isr.contains(broker) || eligibleLeaderReplicas.contains(broker)
-            || lastKnownELR.contains(broker)
-    }
 }

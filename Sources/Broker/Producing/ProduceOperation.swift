@@ -81,6 +81,7 @@ final class ProduceOperation {
     private let finish: ([ProduceOutcome]) -> Void
 
     init(partCount: Int, finish: @escaping ([ProduceOutcome]) -> Void) {
+        // Not `Array(repeating:)`, which looks the type up each time.
         outcomes = (0..<partCount).map { _ in nil }
         missing = partCount
         self.finish = finish
