@@ -38,16 +38,17 @@ func system(_ name: String, _ pkgConfig: String, _ debianPackage: String) -> Tar
 }
 
 // A simulated world lives on one thread, so references to its objects are counted without locking the bus. Elsewhere
-// `swift_retain` keeps registers that its sibling does not.
+// `swift_retain` keeps registers that its sibling does not. The linker needs the runtime linked in for that.
 #if arch(x86_64) && os(Linux)
 let countsWithoutLocks: [LinkerSetting] = [
     .unsafeFlags(
-        ["retain", "release"].flatMap {
-            [
-                "-Xlinker", "--wrap=swift_\($0)",
-                "-Xlinker", "--defsym=__wrap_swift_\($0)=swift_nonatomic_\($0)",
-            ]
-        }, .when(configuration: .release))
+        ["-static-stdlib"]
+            + ["retain", "release"].flatMap {
+                [
+                    "-Xlinker", "--wrap=swift_\($0)",
+                    "-Xlinker", "--defsym=__wrap_swift_\($0)=swift_nonatomic_\($0)",
+                ]
+            }, .when(configuration: .release))
 ]
 #else
 let countsWithoutLocks: [LinkerSetting] = []
