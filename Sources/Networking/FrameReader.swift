@@ -6,9 +6,10 @@ internal import Ports
 ///
 /// Bytes of a frame that did not arrive whole go to a block of its own, which is also where the
 /// next read puts the rest; only what was read into the arena before the end of the frame was
-/// missed is copied. The block grows with the bytes that really came: a length is only a claim.
+/// missed is copied. The block grows with the bytes that really came, of this frame or of the longest before it: a
+/// length is only a claim.
 struct FrameReader {
-    /// A block of a frame's own begins with at most this, whatever length the frame claims: most producers'
+    /// The first block of a frame's own begins with at most this, whatever length the frame claims: most producers'
     /// requests fit. Pages of it that nothing was written to take no memory.
     static let firstBlockMax = 1 << 20
     /// A block that is full grows by this factor, up to the frame's length.
@@ -31,6 +32,9 @@ struct FrameReader {
     private var begun: Int?
     /// The last frame was too long for the arena, and the next is likely so too.
     private var wasLong = false
+    /// Of the frames that have come whole in a block of their own. Answers to fetches are as long again and again, and
+    /// growing would copy most of each.
+    private var longest = 0
 
     init(_ framing: Framing) { self.framing = framing }
 
@@ -116,6 +120,7 @@ struct FrameReader {
             if filled == length {
                 frames.append(SharedBytes(storage, 0..<length))
                 self.storage = nil
+                longest = max(longest, length)
             }
         }
         guard rest > 0 else { return }
@@ -167,7 +172,7 @@ struct FrameReader {
 
     /// Moves the beginning of a frame to a block of its own.
     private mutating func keep(_ beginning: SharedBytes, of claimed: Int) {
-        let size = min(claimed, max(Self.firstBlockMax, beginning.count))
+        let size = min(claimed, max(Self.firstBlockMax, beginning.count, longest * Self.growth))
         let own = ByteStorage(capacity: size)
         unsafe beginning.withUnsafeBytes { unsafe own.unsafeMutableBytes.copyMemory(from: $0) }
         storage = own

@@ -108,6 +108,16 @@ struct FrameReaderTests {
         #expect(feed.reader.heldByteCount == 0)
     }
 
+    @Test func `believes a length a step beyond the longest frame that came whole`() throws {
+        var feed = Feed(.lengthPrefixed(limit: 100 << 20))
+        var stream = SharedBytes([UInt8](repeating: 1, count: 2 << 20)).framed.array[...]
+        while !stream.isEmpty { stream = stream.dropFirst(try feed.read(stream, limit: .max)) }
+        var writer = ByteWriter()
+        writer.int32(100 << 20)
+        _ = try feed.read(writer.finish().array[...], limit: .max)
+        #expect(feed.reader.heldByteCount == (2 << 20) * FrameReader.growth)
+    }
+
     @Test func `reads again into the same block when nobody keeps a frame`() throws {
         var feed = Feed(.lengthPrefixed(limit: 1000))
         let stream = SharedBytes([1, 2, 3]).framed.array
