@@ -21,7 +21,7 @@ sys.path.insert(0, HERE)
 import counts  # noqa: E402
 import group_bench  # noqa: E402
 import moments  # noqa: E402
-from cells import CELLS  # noqa: E402
+from cells import BASE, CELLS  # noqa: E402
 from curves import curves  # noqa: E402
 from loads import Ours, Theirs, catch_up, count, measure, send  # noqa: E402
 from plot import picture  # noqa: E402
@@ -106,8 +106,9 @@ class Loads:
         if load.rate == 0 and "s/GB" in figures:
             way = "replicas" if load.durable and load.replication > 1 else load.way
             figures["floor"] = figures["s/GB"] / self.programs.floor(way, 500)
-            if way == "fetch":
-                figures["polled"] = figures["s/GB"] / self.programs.floor("polled", 500)
+            if way == "fetch" or cell.name == BASE:
+                model = "polled" if way == "fetch" else "batched"
+                figures["model"] = figures["s/GB"] / self.programs.floor(model, 500)
         elif load.durable:
             self.report.known["sync"] = self.programs.floor("sync", 500)
         elif load.replication > 1 and "us/record" in figures:

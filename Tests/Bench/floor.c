@@ -2,8 +2,10 @@
 //
 //   floor produce DIRECTORY MEGABYTES   recv -> CRC-32C -> pwrite, in pieces of 256 KiB
 //   floor fetch DIRECTORY MEGABYTES     sendfile of a hot file, in pieces of 256 KiB
-//   floor polled DIRECTORY MEGABYTES    the same as a consumer has it: 6 MiB of six hot logs for each question, in the
+//   floor polled DIRECTORY MEGABYTES    a fetch as a consumer has it: 6 MiB of six hot logs for each question, in the
 //                                       cheapest way known, and then it looks at them before it asks again
+//   floor batched DIRECTORY MEGABYTES   a produce as a producer has it: a batch for each of six logs in each request, which
+//                                       is answered; it makes the next one meanwhile, and takes longer for that
 //   floor sync DIRECTORY TIMES          three writers at once: 1 KiB, fdatasync, and again; prints the p99 in ms
 //   floor record DIRECTORY TIMES        one record at a time, 2,000 each second, on three nodes; in microseconds each
 //   floor replicas DIRECTORY MEGABYTES  pieces of 256 KiB, durable on three nodes before the next one
@@ -148,14 +150,18 @@ static int connect_to(const struct sockaddr_in *address) {
 // A log grows by batches of any length, which leaves its pages in smaller folios than whole pieces do.
 enum { LOGS = 6, BATCH = 115000, SHARE = 1 << 20, QUESTION = 100, LOOK_MICROSECONDS = 2000 };
 
+static void stay_busy(int microseconds) {
+    double end = seconds_now() + microseconds / 1e6;
+    while (seconds_now() < end) continue;
+}
+
 static void be_consumer(const struct sockaddr_in *address, int questions) {
     int socket = connect_to(address);
     char question[QUESTION] = {0}, *answer = malloc(LOGS * SHARE);
     for (int turn = 0; turn < questions; turn++) {
         write_all(socket, question, sizeof question, -1);
         if (read_piece(socket, answer, LOGS * SHARE) != LOGS * SHARE) fail("the answer ended early");
-        double end = seconds_now() + LOOK_MICROSECONDS / 1e6;
-        while (seconds_now() < end) continue;
+        stay_busy(LOOK_MICROSECONDS);
     }
     _exit(0);
 }
@@ -199,9 +205,60 @@ static int measure_polled(const char *directory, int megabytes) {
     return WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : 1;
 }
 
+// A producer fills its buffer (`buffer.memory`) round and round, a request in about half a millisecond.
+enum { REQUEST = LOGS * BATCH, BUFFERED = (32 << 20) / REQUEST, MAKE_MICROSECONDS = 500, ANSWER = 70 };
+
+static void be_batching_producer(const struct sockaddr_in *address, int requests) {
+    int socket = connect_to(address);
+    char answer[ANSWER], *buffer = malloc((size_t)BUFFERED * REQUEST);
+    for (int turn = 0; turn < requests + BUFFERED; turn++) {
+        char *request = buffer + turn % BUFFERED * REQUEST;
+        if (turn >= BUFFERED) write_all(socket, request, REQUEST, -1);
+        memset(request, turn, REQUEST);
+        if (turn < BUFFERED) continue;
+        stay_busy(MAKE_MICROSECONDS);
+        if (read_piece(socket, answer, ANSWER) != ANSWER) fail("no answer");
+    }
+    _exit(0);
+}
+
+static int measure_batched(const char *directory, int megabytes) {
+    int files[LOGS], requests = (int)((int64_t)megabytes * 1000000 / REQUEST);
+    for (int n = 0; n < LOGS; n++) {
+        files[n] = open_file(directory);
+        // Cheaper where it can be had.
+        fallocate(files[n], FALLOC_FL_KEEP_SIZE, 0, (off_t)requests * BATCH);
+    }
+    struct sockaddr_in address;
+    int listener = listen_on_loopback(&address);
+    pid_t child = fork();
+    if (child < 0) fail("fork");
+    if (child == 0) be_batching_producer(&address, requests);
+    int socket = accept(listener, NULL, NULL);
+    if (socket < 0) fail("accept");
+    char *batch = malloc(BATCH);
+    struct rusage before, after;
+    getrusage(RUSAGE_SELF, &before);
+    for (off_t turn = 0; turn < requests; turn++) {
+        for (int n = 0; n < LOGS; n++) {
+            if (read_piece(socket, batch, BATCH) != BATCH) fail("the request ended early");
+            uint32_t sum = martlet_crc32c(0, batch + sizeof sum, BATCH - sizeof sum);
+            memcpy(batch, &sum, sizeof sum);
+            write_all(files[n], batch, BATCH, turn * BATCH);
+        }
+        write_all(socket, batch, ANSWER, -1);
+    }
+    getrusage(RUSAGE_SELF, &after);
+    int status = 0;
+    waitpid(child, &status, 0);
+    double gigabytes = (double)requests * REQUEST / 1e9;
+    printf("{\"what\": \"batched\", \"cpu\": %.4f}\n", (cpu_of(&after) - cpu_of(&before)) / gigabytes);
+    return WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : 1;
+}
+
 // What three nodes must pay for replication, by the fewest calls that it needs: the leader receives, writes and passes
 // on, two followers receive, write and answer, and the leader answers. Everybody blocks in the read that comes next.
-enum { ANSWER = 70, FOLLOWERS = 2 };
+enum { FOLLOWERS = 2 };
 typedef struct {
     const char *directory;
     size_t size;
@@ -346,10 +403,11 @@ static int measure_syncs(const char *directory, int times) {
 
 int main(int count, char **arguments) {
     if (count != 4) {
-        fprintf(stderr, "usage: floor produce|fetch|polled|sync|record|replicas DIRECTORY NUMBER\n");
+        fprintf(stderr, "usage: floor produce|fetch|polled|batched|sync|record|replicas DIRECTORY NUMBER\n");
         return 2;
     }
     if (strcmp(arguments[1], "polled") == 0) return measure_polled(arguments[2], atoi(arguments[3]));
+    if (strcmp(arguments[1], "batched") == 0) return measure_batched(arguments[2], atoi(arguments[3]));
     if (strcmp(arguments[1], "sync") == 0) return measure_syncs(arguments[2], atoi(arguments[3]));
     if (strcmp(arguments[1], "record") == 0) return measure_record(arguments[2], atoi(arguments[3]));
     if (strcmp(arguments[1], "replicas") == 0) return measure_replicas(arguments[2], atoi(arguments[3]));

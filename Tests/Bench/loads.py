@@ -10,7 +10,8 @@ from dataclasses import replace
 
 import frames
 from cluster import Cluster, run
-from usage import allocations, cpu, forget_peak, read_from_disk, status, system_calls, take_memory, value
+from usage import (allocations, cpu, forget_peak, machine_times, read_from_disk, status, system_calls, take_memory,
+                   value)
 
 LIMIT = 150  # seconds for one load
 REQUESTS = "kafka_network_requestmetrics_requests_total"
@@ -169,12 +170,14 @@ def measure(side, load, topic, programs):
     if load.rate:
         send(replace(load, way="produce", records=1), side.servers, topic, programs)
     read = sum(map(read_from_disk, side.pids))
-    before = [cpu(pid) for pid in side.pids]
+    before, machine = [cpu(pid) for pid in side.pids], machine_times()
     done = send(load, side.servers, topic, programs)
     used = sum(cpu(pid) - start for pid, start in zip(side.pids, before)) if side.pids else None
     copies = load.clients if load.way == "fetch" else 1
     figures = {f"p{name}": ms for name, ms in done["percentiles"].items()}
     figures |= {"MB/s": load.volume * copies * 1e3 / done["seconds"], "timeline": done["timeline"]}
+    stolen, ticks = (now - then for now, then in zip(machine_times(), machine))
+    figures["stolen"] = stolen / max(ticks, 1)
     if used is not None:
         figures |= costs(load, used, copies)
         figures["from disk"] = (sum(map(read_from_disk, side.pids)) - read) / load.volume

@@ -26,9 +26,9 @@ class Programs:
             os.path.join(CHECKSUMS, "crc32c.c"), "-lpthread")
 
     def floor(self, what, amount):
-        """Seconds of processor time for a gigabyte (produce, fetch, replicas), microseconds for a record (record),
-        or the p99 of a sync in ms (sync)."""
-        if what in ("produce", "replicas"):
+        """Seconds of processor time for a gigabyte (produce, batched, fetch, polled, replicas), microseconds for a record
+        (record), or the p99 of a sync in ms (sync)."""
+        if what in ("produce", "batched", "replicas"):
             take_memory(amount / 1e3 * (3 if what == "replicas" else 1))
         done = subprocess.run(
             [self._floor, what, self.directory, str(amount)], check=True, timeout=120,

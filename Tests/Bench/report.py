@@ -12,12 +12,14 @@ COLUMNS = {
     "s/GB": "processor time of all brokers for 10^9 bytes of payload",
     "us/record": "the same for a record; seconds for a million",
     "floor": "processor time as a multiple of that of floor.c, measured in turn",
-    "polled": "fetch: likewise of a program that answers as a consumer asks, and finds it idle each time",
+    "model": "likewise of the least that serves such a client: six logs, batches, and a sleep for each request",
     "RSS MB": "the most memory that a broker had meanwhile",
     "calls": "system calls for each request of any kind, in a short run of its own",
     "allocs": "allocations, likewise",
 }
 WIDE, NARROW = 50, 11
+# Of the processors' time: a host that takes more has its pauses in the percentiles.
+STOLEN_MAX = 0.02
 
 
 def short(number):
@@ -55,6 +57,9 @@ class Report:
         if len(runs) > 1:
             spread = [f"{short(min(v))}-{short(max(v))}" if len(v) > 1 else "" for v in found.values()]
             print("".ljust(WIDE) + "".join(text.rjust(NARROW) for text in spread))
+        stolen = median([run.get("stolen", 0) for run in runs])
+        if stolen > STOLEN_MAX:
+            print(f"  the host took {stolen:.0%} of the processors' time meanwhile")
         row = {"what": cell.name, "side": side, "median": middle, "runs": runs,
                "is_drawn": cell.is_drawn, "is_steady": cell.load.rate > 0}
         if side == "martlet":

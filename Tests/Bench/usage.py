@@ -15,6 +15,13 @@ def cpu(pid):
     return time.clock_gettime(~pid << 3 | 2)
 
 
+def machine_times():
+    """Ticks of all processors until now: those that the host took from this machine, and all."""
+    with open("/proc/stat") as file:
+        ticks = [int(word) for word in file.readline().split()[1:9]]
+    return ticks[7], sum(ticks)
+
+
 def status(pid, field):
     """Megabytes that /proc/PID/status tells: VmRSS, or VmHWM, the most since `forget_peak`."""
     with open(f"/proc/{pid}/status") as file:
