@@ -2,19 +2,21 @@ internal import CPlatform
 internal import Glibc
 internal import Ports
 
-/// How a group of files is made durable. Lives on the flusher's thread.
+/// How a group of files is made durable. Small groups may be synced by several threads at once.
 ///
 /// The directory stays open from the start: the kernel reports a lost write once to each descriptor
 /// that was open when it happened, and `syncfs` would know nothing of it through a descriptor
 /// opened afterwards.
-final class SyncGroup {
+final class SyncGroup: Sendable {
     private let directory: String
     /// The directory's descriptor and device; nil if it cannot be opened, then files are synced
     /// singly.
     private let root: (descriptor: Int32, device: UInt64)?
+    private let threads: WorkerPool
 
-    init(_ directory: String) {
+    init(_ directory: String, threads: WorkerPool) {
         self.directory = directory
+        self.threads = threads
         let raw = unsafe martlet_open(directory, O_RDONLY | O_DIRECTORY, 0)
         var facts = stat()
         if raw >= 0, unsafe fstat(raw, &facts) == 0 {
@@ -29,9 +31,10 @@ final class SyncGroup {
 
     /// Syncs what several requests name, each thing once, files before directories, and answers with
     /// each request's first failure.
-    func sync(_ requests: [LinuxFlusher.Request]) -> [FileError?] {
+    func sync(_ requests: [FlushQueue.Request]) -> [FileError?] {
+        if requests.isEmpty { return [] }
         if requests.count == 1, requests[0].files.count == 1, requests[0].directories.isEmpty {
-            return [failure(of: requests[0].files[0])]
+            return [Self.failure(of: requests[0].files[0])]
         }
         var files: [any File] = []
         var filePlaces: [ObjectIdentifier: Int] = [:]
@@ -65,22 +68,30 @@ final class SyncGroup {
         guard let root,
             Self.syncsAll(
                 count: files.count + directories.count, unwritten: martlet_unwritten_bytes)
-        else {
-            if files.count > 1 {
-                for case let file as LinuxFile in files { file.beginWritingBack() }
-            }
-            return (files.map(failure(of:)), directories.map(failure(of:)))
-        }
+        else { return syncEach(files, directories) }
         let answer = Int64(martlet_syncfs(root.descriptor))
         let ofFiles = files.map { file in
             // Files of another device or of another kind are not covered by the directory's file
             // system.
             guard let ours = file as? LinuxFile, ours.device == root.device else {
-                return failure(of: file)
+                return Self.failure(of: file)
             }
             return covered(ours, by: answer)
         }
         return (ofFiles, directories.map { _ in failure(in: answer) })
+    }
+
+    /// Side by side: each takes the disk several round trips, and together they share commits of the journal and
+    /// flushes of the cache.
+    private func syncEach(
+        _ files: [any File], _ directories: [String]
+    ) -> (files: [FileError?], directories: [FileError?]) {
+        if files.count > FlushQueue.width {
+            for case let file as LinuxFile in files { file.beginWritingBack() }
+        }
+        let helpers = FlushQueue.width - 1
+        let ofFiles = threads.map(files, helpers: helpers) { Self.failure(of: $0) }
+        return (ofFiles, threads.map(directories, helpers: helpers) { Self.failure(of: $0) })
     }
 
     /// Whether the whole file system is synced for a group of `count` files and directories: one journal commit instead
@@ -88,7 +99,7 @@ final class SyncGroup {
     ///
     /// - Parameter unwritten: bytes that the machine's files hold in memory only; negative if unknown.
     static func syncsAll(count: Int, unwritten: () -> Int64) -> Bool {
-        count > LinuxFlusher.filesSyncedOneByOne
+        count > FlushQueue.width
             && unwritten() <= unwrittenMax + Int64(count) * unwrittenMaxForEach
     }
 
@@ -106,7 +117,7 @@ final class SyncGroup {
         }
     }
 
-    private func failure(of directory: String) -> FileError? {
+    private static func failure(of directory: String) -> FileError? {
         do throws(FileError) {
             try LinuxFileSystem().syncDirectory(directory)
             return nil
@@ -126,7 +137,7 @@ final class SyncGroup {
         }
     }
 
-    private func failure(of file: any File) -> FileError? {
+    private static func failure(of file: any File) -> FileError? {
         do throws(FileError) {
             try file.sync()
             return nil

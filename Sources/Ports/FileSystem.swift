@@ -148,16 +148,16 @@ extension File {
 public protocol Flusher: AnyObject, Sendable {
     /// Syncs what was written to `files` before the call, and after them the entries of `directories`, all of
     /// which lie in the flusher's; then runs `completion` on `loop` with the first failure, or nil. Requests
-    /// that wait while a sync runs are served together by the next one.
+    /// that name the same file end in their order, others in any. Those that have to wait are served together.
     func sync(
         _ files: [any File], directories: [String], on loop: any Loop,
         completion: @escaping @Sendable (FileError?) -> Void)
 
-    /// Runs other blocking work on the directory's thread (checkpoints, snapshots, deletion), after the syncs asked for
-    /// before it.
+    /// Runs other blocking work (checkpoints, snapshots, deletion), one piece at a time and in order, after the syncs
+    /// asked for before it.
     func perform(_ work: @escaping @Sendable () -> Void)
 
-    /// Since when the sync now running has been running, nil if none is. From any thread.
+    /// When the oldest sync that runs began, nil if none does. From any thread.
     var busySince: Instant? { get }
 }
 

@@ -50,7 +50,7 @@ struct VirtualReplica {
         lead(by: 1, in: 0)
     }
 
-    private static func append(_ number: Int, to log: PartitionLog) throws {
+    static func append(_ number: Int, to log: PartitionLog) throws {
         var batch = try RecordBatchView(batch(of: 1, from: Offset(Int64(number))))
         _ = try log.append(&batch, epoch: 0, now: 0)
     }

@@ -57,7 +57,8 @@ struct LinuxFlusherTests {
         let slow = SlowFile()
         flusher.sync([slow], on: loop.loop) { _ in }
         try slow.begun.take()
-        // Both wait for the sync under way, so they form one group.
+        // Both wait with the work for the sync under way, so they form one group.
+        flusher.perform {}
         let done = Inbox<FileError?>()
         flusher.sync(good, on: loop.loop) { done.put($0) }
         flusher.sync(good + [bad], on: loop.loop) { done.put($0) }
@@ -99,6 +100,7 @@ struct LinuxFlusherTests {
         let slow = SlowFile()
         flusher.sync([slow], on: loop.loop) { _ in }
         try slow.begun.take()
+        flusher.perform {}
         let files = try make(2)
         let done = Inbox<FileError?>()
         flusher.sync(
@@ -128,6 +130,44 @@ struct LinuxFlusherTests {
         flusher.perform { done.put(-1) }
         #expect(try done.take() == -1)
         #expect(flusher.busySince == nil)
+    }
+
+    @Test func `syncs the files of a request side by side`() throws {
+        let loop = try RunningLoop()
+        let flusher = LinuxFlusher(for: directory.path)
+        let files = (0..<FlushQueue.width).map { _ in SlowFile() }
+        let done = Inbox<FileError?>()
+        flusher.sync(files, on: loop.loop) { done.put($0) }
+        for file in files { try file.begun.take() }
+        let failure = FileError(.failed, operation: "fdatasync", path: "/slow", reason: "I/O error")
+        for file in files { file.leave.put(file === files[7] ? failure : nil) }
+        #expect(try done.take() == failure)
+    }
+
+    @Test func `syncs more files than it has threads, each once`() throws {
+        let loop = try RunningLoop()
+        let flusher = LinuxFlusher(for: directory.path("no file system to sync"))
+        let files = (0..<100).map { _ in SlowFile() }
+        for file in files { file.leave.put(nil) }
+        let done = Inbox<FileError?>()
+        flusher.sync(files, on: loop.loop) { done.put($0) }
+        #expect(try done.take() == nil)
+        #expect(files.allSatisfy { $0.syncs.value == 1 })
+    }
+
+    @Test func `does not have a file wait for the sync of another`() throws {
+        let loop = try RunningLoop()
+        let flusher = LinuxFlusher(for: directory.path)
+        let slow = SlowFile()
+        let done = Inbox<String>()
+        flusher.sync([slow], on: loop.loop) { _ in done.put("slow") }
+        try slow.begun.take()
+        let since = flusher.busySince
+        flusher.sync(try make(1), on: loop.loop) { _ in done.put("quick") }
+        #expect(try done.take() == "quick")
+        #expect(since != nil && flusher.busySince == since)
+        slow.leave.put(nil)
+        #expect(try done.take() == "slow")
     }
 
     @Test func `runs work in order, after the syncs asked for before it`() throws {

@@ -2,16 +2,24 @@ internal import LogStorage
 internal import Model
 internal import Ports
 
-/// Gathers the appends of a loop and makes them durable together: one sync per directory at a time, for
-/// everything that was written while the one before ran.
+/// Gathers the appends of a loop and makes them durable together: one request to a directory's flusher for all that a
+/// turn has written, and one sync of a partition at a time, for everything that was written while the one before ran.
 ///
-/// A batch waits for at most two syncs: the one that was running when it was written, and its own.
+/// No partition waits here for the sync of another (decision 0063). The flusher holds one commit of each at most.
 final class GroupCommit {
+    /// Where a partition stands.
+    enum Stage {
+        case idle
+        /// In its lane, for the end of the turn.
+        case listed
+        case syncing
+        /// Written to since the sync that runs was asked for.
+        case syncingAndWritten
+    }
+
     /// Partitions of one directory.
     private final class Lane {
         var dirty: [Partition] = []
-        var isSyncing = false
-        var isArmed = false
     }
 
     private var lanes: [DirectoryID: Lane] = [:]
@@ -25,11 +33,16 @@ final class GroupCommit {
 
     /// `partition` has records to sync; they go with the next group.
     func add(_ partition: Partition) {
-        guard !partition.isDirty else { return }
-        partition.isDirty = true
-        let lane = lane(of: partition.directory)
-        lane.dirty.append(partition)
-        schedule(lane, partition.directory)
+        switch partition.commitStage {
+        case .listed, .syncingAndWritten: break
+        case .syncing: partition.commitStage = .syncingAndWritten
+        case .idle:
+            partition.commitStage = .listed
+            let directory = partition.directory
+            let lane = lane(of: directory)
+            if lane.dirty.isEmpty { loop.atEndOfTurn { self.begin(lane, directory) } }
+            lane.dirty.append(partition)
+        }
     }
 
     private func lane(of directory: LogDirectoryHandle) -> Lane {
@@ -39,32 +52,22 @@ final class GroupCommit {
         return lane
     }
 
-    private func schedule(_ lane: Lane, _ directory: LogDirectoryHandle) {
-        guard !lane.isSyncing, !lane.isArmed, !lane.dirty.isEmpty else { return }
-        lane.isArmed = true
-        loop.atEndOfTurn { self.begin(lane, directory) }
-    }
-
     private func begin(_ lane: Lane, _ directory: LogDirectoryHandle) {
-        lane.isArmed = false
-        guard !lane.isSyncing else { return }
         let dirty = lane.dirty
         lane.dirty = []
         var group: [Asked] = []
         // Who has moved away waits in another lane, if at all.
         for partition in dirty where partition.directory === directory {
-            partition.isDirty = false
-            if let ticket = partition.log.prepareFlush() { group.append(Asked(partition, ticket)) }
+            let ticket = partition.log.prepareFlush()
+            partition.commitStage = ticket == nil ? .idle : .syncing
+            if let ticket { group.append(Asked(partition, ticket)) }
         }
         guard !group.isEmpty else { return }
-        lane.isSyncing = true
         let began = loop.now
-        let bound = LoopBound((self, lane, group, directory), on: loop)
+        let bound = LoopBound((self, group, directory), on: loop)
         directory.flusher.sync(group.map(\.ticket), on: loop) { failure in
-            let (commit, lane, group, directory) = bound.take()
-            lane.isSyncing = false
+            let (commit, group, directory) = bound.take()
             commit.ended(group, directory, failure, began: began)
-            commit.schedule(lane, directory)
         }
     }
 
@@ -72,6 +75,12 @@ final class GroupCommit {
         _ group: [Asked], _ directory: LogDirectoryHandle, _ failure: FileError?, began: Instant
     ) {
         metrics.synced(files: group.count, took: loop.now - began, at: loop.now)
+        for asked in group where asked.partition.directory === directory {
+            let partition = asked.partition
+            let stage = partition.commitStage
+            if stage != .listed { partition.commitStage = .idle }
+            if stage == .syncingAndWritten { add(partition) }
+        }
         settle(group, directory, failure)
     }
 

@@ -238,7 +238,7 @@ extension Partition {
     private func install(_ opened: PartitionLog, in new: LogDirectoryHandle) {
         let isFollowing = follower != nil
         if isFollowing { shard.followingEnded(self) }
-        if new !== directory { isDirty = false }
+        if new !== directory { commitStage = .idle }
         replaceLog(opened, in: new)
         isFrozen = false
         do throws(LogError) {

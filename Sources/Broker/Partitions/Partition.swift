@@ -47,8 +47,8 @@ final class Partition {
     weak var coordinator: (any Coordinator)?
     /// The share groups that consume it, while it is led here.
     var sharers: [SharedPartition] = []
-    /// In the group commit's list already.
-    var isDirty = false
+    /// The group commit's to change.
+    var commitStage = GroupCommit.Stage.idle
     /// A sync after `flush.ms` is on its way.
     private var isFlushArmed = false
     /// Damage that was found in this log and is not repaired.

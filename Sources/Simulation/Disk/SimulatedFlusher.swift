@@ -1,16 +1,9 @@
 internal import Model
 internal import Ports
 
-/// Group commit of one directory in virtual time: one sync at a time, and what is asked for while it runs
-/// shares the next. Other work comes after the syncs asked for before it.
+/// Group commit of one directory in virtual time: the turns of a `FlushQueue`, each as long as the disk draws.
 final class SimulatedFlusher: Flusher, @unchecked Sendable {
     // SAFETY: a simulated world lives on one thread.
-
-    private struct Request {
-        let files: [any File]
-        let loop: any Loop
-        let completion: @Sendable (FileError?) -> Void
-    }
 
     private let system: SimulatedFileSystem
     private let disk: SimulatedDisk
@@ -18,10 +11,8 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
     private let time: VirtualTime
     /// Its number among those of the process, from 1.
     private let thread: Int
-    private var requests: [Request] = []
-    private var work: [@Sendable () -> Void] = []
-    private var isBusy = false
-    private(set) var busySince: Instant?
+    private var queue = FlushQueue()
+    private var isArmed = false
 
     init(
         _ system: SimulatedFileSystem, _ disk: SimulatedDisk, _ process: SimulatedProcess,
@@ -32,11 +23,10 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
         self.disk = disk
         self.process = process
         time = disk.time
-        process.atEnd { [weak self] in
-            self?.requests = []
-            self?.work = []
-        }
+        process.atEnd { [weak self] in self?.queue = FlushQueue() }
     }
+
+    var busySince: Instant? { queue.busySince }
 
     func sync(
         _ files: [any File], directories: [String], on loop: any Loop,
@@ -56,51 +46,45 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
             }
             return
         }
-        requests.append(Request(files: files, loop: loop, completion: completion))
-        begin()
+        queue.add(files, directories: [], on: loop, completion: completion)
+        beginSoon()
     }
 
     func perform(_ work: @escaping @Sendable () -> Void) {
         guard process.isAlive else { return }
-        self.work.append(work)
-        begin()
+        queue.add(work: work)
+        beginSoon()
+    }
+
+    private func beginSoon() {
+        guard !isArmed, queue.isWaiting else { return }
+        isArmed = true
+        time.schedule(after: time.lag + time.microseconds(5...50)) { self.begin() }
     }
 
     private func begin() {
-        guard !isBusy else { return }
-        isBusy = true
-        time.schedule(after: time.lag + time.microseconds(5...50)) { self.turn() }
-    }
-
-    private func turn() {
-        guard process.mayRun(orLater: { [self] in turn() }) else { return }
-        let requests = requests
-        self.requests = []
-        guard !requests.isEmpty else { return performNext() }
-        busySince = time.now
-        let marked = requests.map { request in
-            (
-                request: request,
-                files: request.files.map { (file: Self.own($0), mark: Self.own($0).file.mark) }
-            )
+        guard process.mayRun(orLater: { [self] in begin() }) else { return }
+        isArmed = false
+        guard let turn = queue.begin(at: time.now) else { return }
+        guard !turn.requests.isEmpty else { return performWork(of: turn) }
+        let marked = turn.requests.map { request in
+            request.files.map { (file: Self.own($0), mark: Self.own($0).file.mark) }
         }
-        time.schedule(after: disk.drawSyncLength()) { self.finish(marked) }
+        time.schedule(after: disk.drawSyncLength()) { self.finish(turn, marked) }
     }
 
-    private typealias Marked = (
-        request: Request, files: [(file: SimulatedFile, mark: DiskFile.Mark)]
-    )
+    /// How far the files of a request were written when its sync began.
+    private typealias Marked = [(file: SimulatedFile, mark: DiskFile.Mark)]
 
-    private func finish(_ marked: [Marked]) {
-        guard process.mayRun(orLater: { [self] in finish(marked) }) else { return }
+    private func finish(_ turn: FlushQueue.Turn, _ marked: [Marked]) {
+        guard process.mayRun(orLater: { [self] in finish(turn, marked) }) else { return }
         // A stall that came while the sync ran holds it too.
         let stalledUntil = max(disk.stalledUntil, disk.hangsUntil(thread: thread))
         guard stalledUntil <= time.now else {
-            time.schedule(at: stalledUntil) { self.finish(marked) }
+            time.schedule(at: stalledUntil) { self.finish(turn, marked) }
             return
         }
-        busySince = nil
-        for (request, files) in marked {
+        for (request, files) in zip(turn.requests, marked) {
             var failure: FileError?
             for (file, mark) in files where failure == nil {
                 do throws(FileError) {
@@ -113,28 +97,25 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
             let completion = request.completion
             request.loop.post { completion(outcome) }
         }
-        performNext()
+        performWork(of: turn)
     }
 
-    private func performNext() {
-        guard process.mayRun(orLater: { [self] in performNext() }) else { return }
+    private func performWork(of turn: FlushQueue.Turn) {
+        guard let work = turn.work else { return end(turn) }
+        guard process.mayRun(orLater: { [self] in performWork(of: turn) }) else { return }
+        queue.workBegins()
         let hangsUntil = disk.hangsUntil(thread: thread)
-        guard work.isEmpty || hangsUntil <= time.now else {
-            time.schedule(at: hangsUntil) { self.performNext() }
+        guard hangsUntil <= time.now else {
+            time.schedule(at: hangsUntil) { self.performWork(of: turn) }
             return
         }
-        var spent = Duration.zero
-        if !work.isEmpty {
-            let next = work.removeFirst()
-            spent = time.run(as: self, next)
-        } else if requests.isEmpty {
-            isBusy = false
-            return
-        }
-        time.schedule(after: spent + .microseconds(1)) {
-            self.isBusy = false
-            if !self.requests.isEmpty || !self.work.isEmpty { self.begin() }
-        }
+        let spent = time.run(as: self, work)
+        time.schedule(after: spent + .microseconds(1)) { self.end(turn) }
+    }
+
+    private func end(_ turn: FlushQueue.Turn) {
+        queue.end(turn)
+        beginSoon()
     }
 
     private static func own(_ file: any File) -> SimulatedFile {

@@ -1,0 +1,92 @@
+import LogStorage
+import Model
+import Ports
+import Records
+import Synchronization
+import TestSupport
+import Testing
+
+@testable import Broker
+
+@Suite("Group commit")
+struct GroupCommitTests {
+    /// A disk whose syncs end when the test says so.
+    private final class HeldFlusher: Flusher {
+        let busySince: Instant? = nil
+        private let requests = Mutex<[(paths: [String], end: @Sendable (FileError?) -> Void)]>([])
+
+        var asked: [[String]] { requests.withLock { $0.map(\.paths) } }
+
+        func end(_ index: Int) { requests.withLock { $0.remove(at: index) }.end(nil) }
+
+        func sync(
+            _ files: [any File], directories: [String], on loop: any Loop,
+            completion: @escaping @Sendable (FileError?) -> Void
+        ) {
+            let names = files.map { String($0.path.split(separator: "/")[1]) }
+            requests.withLock { $0.append((names, completion)) }
+        }
+
+        func perform(_ work: @escaping @Sendable () -> Void) { Issue.record("only syncs") }
+    }
+
+    private let replica: VirtualReplica
+    private let flusher = HeldFlusher()
+    private let partitions: [Partition]
+
+    init() throws {
+        let replica = try VirtualReplica(0)
+        self.replica = replica
+        let directory = LogDirectoryHandle(
+            id: DirectoryID(UUID(high: 9, low: 9)), path: "/data", flusher: flusher,
+            background: flusher)
+        partitions = try [1, 2].map { (number: Int32) in
+            let key = PartitionKey(replica.partition.key.topicID, number)
+            let log = try PartitionLog.open(
+                TopicPartition("orders", number), topicID: key.topicID,
+                in: "/data/orders-\(number)", on: replica.disk, now: 0)
+            try VirtualReplica.append(0, to: log)
+            try log.flush()
+            replica.shard.adopt(
+                FoundLog(key: key, log: log, directory: directory, highWatermark: 1))
+            return try #require(replica.shard.partitions[key])
+        }
+    }
+
+    /// A turn of the loop in which these partitions get a record.
+    private func write(_ indexes: Int...) throws {
+        for partition in indexes.map({ partitions[$0] }) {
+            try VirtualReplica.append(0, to: partition.log)
+            partition.syncIfNeeded()
+        }
+        replica.loop.run(.zero)
+    }
+
+    @Test func `asks once for all that a turn has written`() throws {
+        try write(0, 1, 0)
+        #expect(flusher.asked == [["orders-1", "orders-2"]])
+        flusher.end(0)
+        try write()
+        #expect(flusher.asked.isEmpty && partitions.map(\.log.durableOffset) == [3, 2])
+    }
+
+    @Test func `does not have a partition wait for the sync of another`() throws {
+        try write(0)
+        try write(1)
+        try #require(flusher.asked == [["orders-1"], ["orders-2"]])
+        flusher.end(1)
+        #expect(partitions.map(\.log.durableOffset) == [1, 2])
+    }
+
+    @Test func `asks once more for all that a partition gets while it is synced`() throws {
+        for _ in 0..<5 { try write(0) }
+        #expect(flusher.asked.count == 1)
+        flusher.end(0)
+        #expect(partitions[0].log.durableOffset == 2)
+        try write()
+        try #require(flusher.asked.count == 1)
+        flusher.end(0)
+        try write()
+        #expect(flusher.asked.isEmpty && partitions[0].log.durableOffset == 6)
+    }
+}
