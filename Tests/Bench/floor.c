@@ -48,6 +48,14 @@ static double seconds_now(void) {
 
 static double seconds(struct timeval value) { return value.tv_sec + value.tv_usec / 1e6; }
 
+static double cpu_of(const struct rusage *used) { return seconds(used->ru_utime) + seconds(used->ru_stime); }
+
+static double own_cpu(void) {
+    struct rusage used;
+    getrusage(RUSAGE_SELF, &used);
+    return cpu_of(&used);
+}
+
 static int tcp_socket(void) {
     int made = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (made < 0) fail("socket");
@@ -68,6 +76,29 @@ static int listen_on_loopback(struct sockaddr_in *address) {
     if (getsockname(listener, (struct sockaddr *)address, &length) < 0) fail("getsockname");
     return listener;
 }
+
+// Forks, and answers in both processes with their end of a connection between them. `child` is 0 in the child.
+static int fork_connected(pid_t *child) {
+    struct sockaddr_in address;
+    int listener = listen_on_loopback(&address);
+    if ((*child = fork()) < 0) fail("fork");
+    int socket = *child ? accept(listener, NULL, NULL) : tcp_socket();
+    if (socket < 0) fail("accept");
+    if (*child == 0 && connect(socket, (struct sockaddr *)&address, sizeof address) < 0) fail("connect");
+    close(listener);
+    return socket;
+}
+
+// Waits for a child, which must end well, and answers with its seconds of processor time.
+static double await(pid_t child) {
+    int status;
+    struct rusage used;
+    if (wait4(child, &status, 0, &used) < 0) fail("wait");
+    if (status != 0) fail("a child has failed");
+    return cpu_of(&used);
+}
+
+static void tell(const char *what, double cpu) { printf("{\"what\": \"%s\", \"cpu\": %.4f}\n", what, cpu); }
 
 static int open_file(const char *directory) {
     char path[4096];
@@ -103,9 +134,7 @@ static size_t read_piece(int descriptor, char *bytes, size_t count) {
 }
 
 // The peer: sends or swallows `total` bytes, then ends.
-static void be_peer(const struct sockaddr_in *address, int sends, int64_t total) {
-    int socket = tcp_socket();
-    if (connect(socket, (const struct sockaddr *)address, sizeof *address) < 0) fail("connect");
+static void be_peer(int socket, int sends, int64_t total) {
     char *piece = calloc(1, PIECE);
     for (int64_t done = 0; done < total;) {
         if (sends) {
@@ -120,15 +149,19 @@ static void be_peer(const struct sockaddr_in *address, int sends, int64_t total)
     _exit(0);
 }
 
-static uint32_t receive(int socket, int file, int64_t total) {
+// Whoever receives a piece looks at its checksum. It is written with the piece, so that no compiler leaves it out.
+static void keep(int file, char *piece, size_t size, off_t at) {
+    uint32_t sum = martlet_crc32c(0, piece + sizeof sum, size - sizeof sum);
+    memcpy(piece, &sum, sizeof sum);
+    write_all(file, piece, size, at);
+}
+
+static void receive(int socket, int file, int64_t total) {
     char *piece = malloc(PIECE);
-    uint32_t sum = 0;
     for (int64_t at = 0; at < total; at += PIECE) {
         if (read_piece(socket, piece, PIECE) != PIECE) fail("the peer ended early");
-        sum ^= martlet_crc32c(0, piece, PIECE);
-        write_all(file, piece, PIECE, at);
+        keep(file, piece, PIECE, at);
     }
-    return sum;
 }
 
 static void send_hot(int socket, int file, int64_t total) {
@@ -139,13 +172,27 @@ static void send_hot(int socket, int file, int64_t total) {
     }
 }
 
-static double cpu_of(const struct rusage *used) { return seconds(used->ru_utime) + seconds(used->ru_stime); }
-
-static int connect_to(const struct sockaddr_in *address) {
-    int socket = tcp_socket();
-    if (connect(socket, (const struct sockaddr *)address, sizeof *address) < 0) fail("connect");
-    return socket;
+// Seconds of processor time for a gigabyte.
+static double stream(int is_produce, const char *directory, int megabytes) {
+    int file = open_file(directory);
+    int64_t total = (int64_t)megabytes * 1000000 / PIECE * PIECE;
+    if (!is_produce) {
+        char *piece = calloc(1, PIECE);
+        for (int64_t at = 0; at < total; at += PIECE) write_all(file, piece, PIECE, at);
+    }
+    pid_t child;
+    int socket = fork_connected(&child);
+    if (child == 0) be_peer(socket, is_produce, total);
+    double before = own_cpu();
+    (is_produce ? receive : send_hot)(socket, file, total);
+    double used = own_cpu() - before;
+    await(child);
+    return used / (total / 1e9);
 }
+
+static void measure_produce(const char *directory, int megabytes) { tell("produce", stream(1, directory, megabytes)); }
+
+static void measure_fetch(const char *directory, int megabytes) { tell("fetch", stream(0, directory, megabytes)); }
 
 // A log grows by batches of any length, which leaves its pages in smaller folios than whole pieces do.
 enum { LOGS = 6, BATCH = 115000, SHARE = 1 << 20, QUESTION = 100, LOOK_MICROSECONDS = 2000 };
@@ -155,8 +202,7 @@ static void stay_busy(int microseconds) {
     while (seconds_now() < end) continue;
 }
 
-static void be_consumer(const struct sockaddr_in *address, int questions) {
-    int socket = connect_to(address);
+static void be_consumer(int socket, int questions) {
     char question[QUESTION] = {0}, *answer = malloc(LOGS * SHARE);
     for (int turn = 0; turn < questions; turn++) {
         write_all(socket, question, sizeof question, -1);
@@ -176,7 +222,7 @@ static void send_share(int socket, int file, off_t at, const int *ends) {
     }
 }
 
-static int measure_polled(const char *directory, int megabytes) {
+static void measure_polled(const char *directory, int megabytes) {
     int files[LOGS], ends[2], questions = (int)((int64_t)megabytes * 1000000 / (LOGS * SHARE));
     char *batch = calloc(1, BATCH), question[QUESTION];
     for (int n = 0; n < LOGS; n++) files[n] = open_file(directory);
@@ -184,32 +230,23 @@ static int measure_polled(const char *directory, int megabytes) {
         for (int n = 0; n < LOGS; n++) write_all(files[n], batch, BATCH, at);
     }
     if (pipe2(ends, O_CLOEXEC) < 0 || fcntl(ends[1], F_SETPIPE_SZ, SHARE) < 0) fail("pipe");
-    struct sockaddr_in address;
-    int listener = listen_on_loopback(&address);
-    pid_t child = fork();
-    if (child < 0) fail("fork");
-    if (child == 0) be_consumer(&address, questions);
-    int socket = accept(listener, NULL, NULL);
-    if (socket < 0) fail("accept");
-    struct rusage before, after;
-    getrusage(RUSAGE_SELF, &before);
+    pid_t child;
+    int socket = fork_connected(&child);
+    if (child == 0) be_consumer(socket, questions);
+    double before = own_cpu();
     for (off_t turn = 0; turn < questions; turn++) {
         if (read_piece(socket, question, QUESTION) != QUESTION) fail("no question");
         for (int n = 0; n < LOGS; n++) send_share(socket, files[n], turn * SHARE, ends);
     }
-    getrusage(RUSAGE_SELF, &after);
-    int status = 0;
-    waitpid(child, &status, 0);
-    double gigabytes = (double)questions * LOGS * SHARE / 1e9;
-    printf("{\"what\": \"polled\", \"cpu\": %.4f}\n", (cpu_of(&after) - cpu_of(&before)) / gigabytes);
-    return WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : 1;
+    double used = own_cpu() - before;
+    await(child);
+    tell("polled", used / ((double)questions * LOGS * SHARE / 1e9));
 }
 
 // A producer fills its buffer (`buffer.memory`) round and round, a request in about half a millisecond.
 enum { REQUEST = LOGS * BATCH, BUFFERED = (32 << 20) / REQUEST, MAKE_MICROSECONDS = 500, ANSWER = 70 };
 
-static void be_batching_producer(const struct sockaddr_in *address, int requests) {
-    int socket = connect_to(address);
+static void be_batching_producer(int socket, int requests) {
     char answer[ANSWER], *buffer = malloc((size_t)BUFFERED * REQUEST);
     for (int turn = 0; turn < requests + BUFFERED; turn++) {
         char *request = buffer + turn % BUFFERED * REQUEST;
@@ -222,38 +259,28 @@ static void be_batching_producer(const struct sockaddr_in *address, int requests
     _exit(0);
 }
 
-static int measure_batched(const char *directory, int megabytes) {
+static void measure_batched(const char *directory, int megabytes) {
     int files[LOGS], requests = (int)((int64_t)megabytes * 1000000 / REQUEST);
     for (int n = 0; n < LOGS; n++) {
         files[n] = open_file(directory);
         // Cheaper where it can be had.
         fallocate(files[n], FALLOC_FL_KEEP_SIZE, 0, (off_t)requests * BATCH);
     }
-    struct sockaddr_in address;
-    int listener = listen_on_loopback(&address);
-    pid_t child = fork();
-    if (child < 0) fail("fork");
-    if (child == 0) be_batching_producer(&address, requests);
-    int socket = accept(listener, NULL, NULL);
-    if (socket < 0) fail("accept");
+    pid_t child;
+    int socket = fork_connected(&child);
+    if (child == 0) be_batching_producer(socket, requests);
     char *batch = malloc(BATCH);
-    struct rusage before, after;
-    getrusage(RUSAGE_SELF, &before);
+    double before = own_cpu();
     for (off_t turn = 0; turn < requests; turn++) {
         for (int n = 0; n < LOGS; n++) {
             if (read_piece(socket, batch, BATCH) != BATCH) fail("the request ended early");
-            uint32_t sum = martlet_crc32c(0, batch + sizeof sum, BATCH - sizeof sum);
-            memcpy(batch, &sum, sizeof sum);
-            write_all(files[n], batch, BATCH, turn * BATCH);
+            keep(files[n], batch, BATCH, turn * BATCH);
         }
         write_all(socket, batch, ANSWER, -1);
     }
-    getrusage(RUSAGE_SELF, &after);
-    int status = 0;
-    waitpid(child, &status, 0);
-    double gigabytes = (double)requests * REQUEST / 1e9;
-    printf("{\"what\": \"batched\", \"cpu\": %.4f}\n", (cpu_of(&after) - cpu_of(&before)) / gigabytes);
-    return WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : 1;
+    double used = own_cpu() - before;
+    await(child);
+    tell("batched", used / ((double)requests * REQUEST / 1e9));
 }
 
 // What three nodes must pay for replication, by the fewest calls that it needs: the leader receives, writes and passes
@@ -267,30 +294,21 @@ typedef struct {
     int is_durable;
 } Replicated;
 
-// Whoever receives a piece looks at its checksum.
-static void keep(const Replicated *what, int file, char *piece, off_t at) {
-    uint32_t sum = martlet_crc32c(0, piece + sizeof sum, what->size - sizeof sum);
-    memcpy(piece, &sum, sizeof sum);
-    write_all(file, piece, what->size, at);
-}
-
 static void make_durable(const Replicated *what, int file) {
     if (what->is_durable && fdatasync(file) < 0) fail("fdatasync");
 }
 
-static void be_follower(const struct sockaddr_in *address, const Replicated *what) {
-    int socket = connect_to(address), file = open_file(what->directory);
+static void be_follower(int socket, int file, const Replicated *what) {
     char *piece = malloc(what->size);
     for (off_t at = 0; read_piece(socket, piece, what->size) == what->size; at += (off_t)what->size) {
-        keep(what, file, piece, at);
+        keep(file, piece, what->size, at);
         make_durable(what, file);
         write_all(socket, piece, ANSWER, -1);
     }
     _exit(0);
 }
 
-static void be_producer(const struct sockaddr_in *address, const Replicated *what) {
-    int socket = connect_to(address);
+static void be_producer(int socket, const Replicated *what) {
     char *piece = calloc(1, what->size), answer[ANSWER];
     double began = seconds_now();
     prctl(PR_SET_TIMERSLACK, 1UL);
@@ -306,7 +324,7 @@ static void be_producer(const struct sockaddr_in *address, const Replicated *wha
 static void lead(const Replicated *what, int producer, const int *followers, int file) {
     char *piece = malloc(what->size), answer[ANSWER];
     for (off_t at = 0; read_piece(producer, piece, what->size) == what->size; at += (off_t)what->size) {
-        keep(what, file, piece, at);
+        keep(file, piece, what->size, at);
         for (int n = 0; n < FOLLOWERS; n++) write_all(followers[n], piece, what->size, -1);
         make_durable(what, file);
         for (int n = 0; n < FOLLOWERS; n++) {
@@ -316,53 +334,40 @@ static void lead(const Replicated *what, int producer, const int *followers, int
     }
 }
 
-static int accept_child(int listener, pid_t child) {
-    int socket = accept(listener, NULL, NULL);
-    if (socket < 0 || child < 0) fail("a child");
-    return socket;
-}
-
 // Seconds of processor time of the three nodes together.
 static double replicate(const Replicated *what) {
-    struct sockaddr_in address;
-    int listener = listen_on_loopback(&address), file = open_file(what->directory), followers[FOLLOWERS];
+    int file = open_file(what->directory), followers[FOLLOWERS];
     pid_t children[FOLLOWERS + 1];
     for (int n = 0; n < FOLLOWERS; n++) {
-        if ((children[n] = fork()) == 0) be_follower(&address, what);
-        followers[n] = accept_child(listener, children[n]);
+        // Open here too: else the follower would pay for its removal when it ends.
+        int copy = open_file(what->directory);
+        followers[n] = fork_connected(&children[n]);
+        if (children[n] == 0) be_follower(followers[n], copy, what);
     }
-    if ((children[FOLLOWERS] = fork()) == 0) be_producer(&address, what);
-    int producer = accept_child(listener, children[FOLLOWERS]);
-
-    struct rusage before, after;
-    getrusage(RUSAGE_SELF, &before);
+    int producer = fork_connected(&children[FOLLOWERS]);
+    if (children[FOLLOWERS] == 0) be_producer(producer, what);
+    double before = own_cpu();
     lead(what, producer, followers, file);
-    getrusage(RUSAGE_SELF, &after);
-    double used = cpu_of(&after) - cpu_of(&before);
+    double used = own_cpu() - before;
     for (int n = 0; n < FOLLOWERS; n++) {
         // The others have inherited the socket: closed here alone it would stay open.
         shutdown(followers[n], SHUT_RDWR);
-        struct rusage of_child;
-        if (wait4(children[n], NULL, 0, &of_child) < 0) fail("wait");
-        used += cpu_of(&of_child);
+        used += await(children[n]);
     }
-    waitpid(children[FOLLOWERS], NULL, 0);
+    await(children[FOLLOWERS]);
     return used;
 }
 
-static int measure_record(const char *directory, int times) {
+static void measure_record(const char *directory, int times) {
     // A record of 1 KiB in a request of Kafka's.
     Replicated record = {.directory = directory, .size = 1100, .times = times, .rate = 2000};
-    printf("{\"what\": \"record\", \"cpu\": %.2f}\n", replicate(&record) / times * 1e6);
-    return 0;
+    tell("record", replicate(&record) / times * 1e6);
 }
 
-static int measure_replicas(const char *directory, int megabytes) {
+static void measure_replicas(const char *directory, int megabytes) {
     Replicated pieces = {
         .directory = directory, .size = PIECE, .times = (int)((int64_t)megabytes * 1000000 / PIECE), .is_durable = 1};
-    double gigabytes = (double)pieces.times * PIECE / 1e9;
-    printf("{\"what\": \"replicas\", \"cpu\": %.4f}\n", replicate(&pieces) / gigabytes);
-    return 0;
+    tell("replicas", replicate(&pieces) / ((double)pieces.times * PIECE / 1e9));
 }
 
 enum { WRITERS = 3, TIMES_MAX = 100000 };
@@ -385,7 +390,7 @@ static int compare(const void *one, const void *other) {
     return (left > right) - (left < right);
 }
 
-static int measure_syncs(const char *directory, int times) {
+static void measure_syncs(const char *directory, int times) {
     pthread_t writers[WRITERS];
     if (times < 1 || times > TIMES_MAX) fail("so many syncs");
     syncs.directory = directory;
@@ -398,55 +403,22 @@ static int measure_syncs(const char *directory, int times) {
     for (int n = 0; n < WRITERS; n++) memcpy(all + n * times, syncs.taken[n], sizeof(double) * (size_t)times);
     qsort(all, (size_t)(WRITERS * times), sizeof *all, compare);
     printf("{\"what\": \"sync\", \"p99\": %.3f}\n", all[WRITERS * times * 99 / 100] * 1e3);
-    return 0;
 }
 
 int main(int count, char **arguments) {
-    if (count != 4) {
-        fprintf(stderr, "usage: floor produce|fetch|polled|batched|sync|record|replicas DIRECTORY NUMBER\n");
-        return 2;
+    static const struct {
+        const char *name;
+        void (*measure)(const char *directory, int amount);
+    } ways[] = {
+        {"produce", measure_produce}, {"fetch", measure_fetch}, {"polled", measure_polled},
+        {"batched", measure_batched}, {"sync", measure_syncs}, {"record", measure_record},
+        {"replicas", measure_replicas},
+    };
+    for (size_t n = 0; count == 4 && n < sizeof ways / sizeof *ways; n++) {
+        if (strcmp(arguments[1], ways[n].name) != 0) continue;
+        ways[n].measure(arguments[2], atoi(arguments[3]));
+        return 0;
     }
-    if (strcmp(arguments[1], "polled") == 0) return measure_polled(arguments[2], atoi(arguments[3]));
-    if (strcmp(arguments[1], "batched") == 0) return measure_batched(arguments[2], atoi(arguments[3]));
-    if (strcmp(arguments[1], "sync") == 0) return measure_syncs(arguments[2], atoi(arguments[3]));
-    if (strcmp(arguments[1], "record") == 0) return measure_record(arguments[2], atoi(arguments[3]));
-    if (strcmp(arguments[1], "replicas") == 0) return measure_replicas(arguments[2], atoi(arguments[3]));
-    int is_produce = strcmp(arguments[1], "produce") == 0;
-    int64_t total = (int64_t)atoi(arguments[3]) * 1000000 / PIECE * PIECE;
-    int file = open_file(arguments[2]);
-    if (!is_produce) {
-        char *piece = calloc(1, PIECE);
-        for (int64_t at = 0; at < total; at += PIECE) write_all(file, piece, PIECE, at);
-    }
-    struct sockaddr_in address;
-    int listener = listen_on_loopback(&address);
-    pid_t child = fork();
-    if (child < 0) fail("fork");
-    if (child == 0) be_peer(&address, is_produce, total);
-    int socket = accept(listener, NULL, NULL);
-    if (socket < 0) fail("accept");
-
-    struct rusage before, after;
-    getrusage(RUSAGE_SELF, &before);
-    double began = seconds_now();
-    uint32_t sum = 0;
-    if (is_produce) {
-        sum = receive(socket, file, total);
-    } else {
-        send_hot(socket, file, total);
-    }
-    double took = seconds_now() - began;
-    getrusage(RUSAGE_SELF, &after);
-    close(socket);
-    int status = 0;
-    waitpid(child, &status, 0);
-    double gigabytes = total / 1e9;
-    double user = seconds(after.ru_utime) - seconds(before.ru_utime);
-    double kernel = seconds(after.ru_stime) - seconds(before.ru_stime);
-    printf(
-        "{\"what\": \"%s\", \"cpu\": %.4f, \"user\": %.4f, \"kernel\": %.4f, \"rate\": %.0f, "
-        "\"sum\": %u}\n",
-        arguments[1], (user + kernel) / gigabytes, user / gigabytes, kernel / gigabytes,
-        total / 1e6 / took, sum);
-    return WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : 1;
+    fprintf(stderr, "usage: floor produce|fetch|polled|batched|sync|record|replicas DIRECTORY NUMBER\n");
+    return 2;
 }
