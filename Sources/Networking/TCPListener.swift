@@ -8,11 +8,14 @@ internal import Synchronization
 /// A listening port: one socket per address of its host, all accepted from on the first loop, which
 /// hands the connections round to the loops.
 ///
+/// Connections leave a share of the process's descriptors alone, for a log directory that cannot open a file goes
+/// offline. The kernel gives out the lowest number that is free: so a connection's own tells how many are in use.
+///
 /// When the process has no descriptor left, the kernel would report the waiting connection for
 /// ever. So one descriptor is held in reserve: it is given up to take the connection and close it,
 /// and then taken back.
 final class TCPListener: Listener, @unchecked Sendable {
-    // SAFETY: `port`, `home` and the closures never change; the rest is used on `home` only, after
+    // SAFETY: `port`, `spared`, `home` and the closures never change; the rest is used on `home` only, after
     // `init`.
 
     /// Connections accepted in a row, before others have their turn.
@@ -25,6 +28,7 @@ final class TCPListener: Listener, @unchecked Sendable {
     typealias Adopt = @Sendable (_ accepted: AcceptedSocket) -> Void
 
     let port: UInt16
+    private let spared: Double
     private let home: EpollLoop
     private let adopt: Adopt
     private let report: @Sendable (TransportTrouble) -> Void
@@ -35,10 +39,11 @@ final class TCPListener: Listener, @unchecked Sendable {
     private var nextReport = Instant.zero
 
     init(
-        _ sockets: [BoundSocket], port: UInt16, on home: EpollLoop,
+        _ sockets: [BoundSocket], port: UInt16, sparing spared: Double, on home: EpollLoop,
         report: @escaping @Sendable (TransportTrouble) -> Void, adopt: @escaping Adopt
     ) {
         self.port = port
+        self.spared = spared
         self.home = home
         self.adopt = adopt
         self.report = report
@@ -102,7 +107,7 @@ final class TCPListener: Listener, @unchecked Sendable {
         for _ in 0..<Self.acceptsPerTurnMax {
             guard isOpen else { return }
             do throws(Errno) {
-                adopt(try accept(at: door))
+                if let accepted = try accept(at: door) { adopt(accepted) } else { noteRefusal() }
             } catch {
                 if error.wouldBlock { return }
                 guard goOn(after: error, at: door) else { return pause(door) }
@@ -110,10 +115,20 @@ final class TCPListener: Listener, @unchecked Sendable {
         }
     }
 
-    private func accept(at door: Door) throws(Errno) -> AcceptedSocket {
+    /// Nil if the connection would have taken a descriptor that is spared.
+    private func accept(at door: Door) throws(Errno) -> AcceptedSocket? {
         var address = SocketAddress()
         let raw = unsafe martlet_accept(door.socket.raw, &address.storage, &address.length)
-        return AcceptedSocket(try OwnedDescriptor(opening: raw), from: address)
+        let descriptor = try OwnedDescriptor(opening: raw)
+        // Asked each time: an operator may raise it for a process that runs.
+        let limit = try Errno.check(martlet_descriptor_limit())
+        guard Double(descriptor.raw) < Double(limit) * (1 - spared) else { return nil }
+        return AcceptedSocket(descriptor, from: address)
+    }
+
+    private func noteRefusal() {
+        refused += 1
+        reportNowAndThen { .outOfDescriptors(port: port, refused: refused) }
     }
 
     /// Whether accepting can go on after an error.
@@ -128,8 +143,7 @@ final class TCPListener: Listener, @unchecked Sendable {
             let raw = martlet_accept(door.socket.raw, nil, nil)
             if raw >= 0 { _ = OwnedDescriptor(adopting: raw) }
             reserve = Self.takeReserve()
-            refused += 1
-            reportNowAndThen { .outOfDescriptors(port: port, refused: refused) }
+            noteRefusal()
             return reserve != nil
         default:
             reportNowAndThen { .acceptFailed(port: port, reason: error.reason) }

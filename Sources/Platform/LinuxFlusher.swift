@@ -20,10 +20,10 @@ public final class LinuxFlusher: Flusher {
     public init(for directory: String) { group = SyncGroup(directory, threads: threads) }
 
     public func sync(
-        _ files: [any File], directories: [String], on loop: any Loop,
+        _ files: [any File], paths: [SyncPath], on loop: any Loop,
         completion: @escaping @Sendable (FileError?) -> Void
     ) {
-        start(turn { $0.add(files, directories: directories, on: loop, completion: completion) })
+        start(turn { $0.add(files, paths: paths, on: loop, completion: completion) })
     }
 
     public func perform(_ work: @escaping @Sendable () -> Void) {

@@ -29,46 +29,46 @@ final class SyncGroup: Sendable {
 
     deinit { if let root { _ = close(root.descriptor) } }
 
-    /// Syncs what several requests name, each thing once, files before directories, and answers with
+    /// Syncs what several requests name, each thing once, files before paths, and answers with
     /// each request's first failure.
     func sync(_ requests: [FlushQueue.Request]) -> [FileError?] {
         if requests.isEmpty { return [] }
-        if requests.count == 1, requests[0].files.count == 1, requests[0].directories.isEmpty {
+        if requests.count == 1, requests[0].files.count == 1, requests[0].paths.isEmpty {
             return [Self.failure(of: requests[0].files[0])]
         }
         var files: [any File] = []
         var filePlaces: [ObjectIdentifier: Int] = [:]
-        var directories: [String] = []
-        var directoryPlaces: [String: Int] = [:]
+        var paths: [SyncPath] = []
+        var pathPlaces: [SyncPath: Int] = [:]
         for request in requests {
             for file in request.files where filePlaces[ObjectIdentifier(file)] == nil {
                 filePlaces[ObjectIdentifier(file)] = files.count
                 files.append(file)
             }
-            for directory in request.directories where directoryPlaces[directory] == nil {
-                directoryPlaces[directory] = directories.count
-                directories.append(directory)
+            for path in request.paths where pathPlaces[path] == nil {
+                pathPlaces[path] = paths.count
+                paths.append(path)
             }
         }
-        let outcome = sync(distinct: files, directories)
+        let outcome = sync(distinct: files, paths)
         return requests.map { request in
             let ofFiles = request.files.lazy.compactMap { file in
                 filePlaces[ObjectIdentifier(file)].flatMap { outcome.files[$0] }
             }
             return ofFiles.first
-                ?? request.directories.lazy.compactMap { directory in
-                    directoryPlaces[directory].flatMap { outcome.directories[$0] }
+                ?? request.paths.lazy.compactMap { path in
+                    pathPlaces[path].flatMap { outcome.paths[$0] }
                 }.first
         }
     }
 
     private func sync(
-        distinct files: [any File], _ directories: [String]
-    ) -> (files: [FileError?], directories: [FileError?]) {
+        distinct files: [any File], _ paths: [SyncPath]
+    ) -> (files: [FileError?], paths: [FileError?]) {
         guard let root,
             Self.syncsAll(
-                count: files.count + directories.count, unwritten: martlet_unwritten_bytes)
-        else { return syncEach(files, directories) }
+                count: files.count + paths.count, unwritten: martlet_unwritten_bytes)
+        else { return syncEach(files, paths) }
         let answer = Int64(martlet_syncfs(root.descriptor))
         let ofFiles = files.map { file in
             // Files of another device or of another kind are not covered by the directory's file
@@ -78,20 +78,21 @@ final class SyncGroup: Sendable {
             }
             return covered(ours, by: answer)
         }
-        return (ofFiles, directories.map { _ in failure(in: answer) })
+        // A name does not tell its device, but it lies beside some file.
+        let isAllHere = files.allSatisfy { ($0 as? LinuxFile)?.device == root.device }
+        return (ofFiles, paths.map { isAllHere ? failure(in: answer) : Self.failure(of: $0) })
     }
 
     /// Side by side: each takes the disk several round trips, and together they share commits of the journal and
     /// flushes of the cache.
     private func syncEach(
-        _ files: [any File], _ directories: [String]
-    ) -> (files: [FileError?], directories: [FileError?]) {
+        _ files: [any File], _ paths: [SyncPath]
+    ) -> (files: [FileError?], paths: [FileError?]) {
         if files.count > FlushQueue.width {
             for case let file as LinuxFile in files { file.beginWritingBack() }
         }
-        let helpers = FlushQueue.width - 1
-        let ofFiles = threads.map(files, helpers: helpers) { Self.failure(of: $0) }
-        return (ofFiles, threads.map(directories, helpers: helpers) { Self.failure(of: $0) })
+        let ofFiles = threads.map(files) { Self.failure(of: $0) }
+        return (ofFiles, threads.map(paths) { Self.failure(of: $0) })
     }
 
     /// Whether the whole file system is synced for a group of `count` files and directories: one journal commit instead
@@ -117,9 +118,9 @@ final class SyncGroup: Sendable {
         }
     }
 
-    private static func failure(of directory: String) -> FileError? {
+    private static func failure(of path: SyncPath) -> FileError? {
         do throws(FileError) {
-            try LinuxFileSystem().syncDirectory(directory)
+            try LinuxFileSystem().sync(path)
             return nil
         } catch {
             return error

@@ -1,8 +1,9 @@
 extension WorkerPool {
-    /// Runs `body` for each item, on the caller's thread and on up to `helpers` of the pool. Waits until all have
-    /// ended, and answers with what came of each, in their order. The caller may be a thread of the pool.
+    /// Runs `body` for each item, on the caller's thread and on those of the pool, as many at once as the pool has.
+    /// Waits until all have ended, and answers with what came of each, in their order. The caller may be a thread of
+    /// the pool.
     func map<Item: Sendable, Outcome: Sendable>(
-        _ items: [Item], helpers: Int, _ body: @escaping @Sendable (Item) -> Outcome
+        _ items: [Item], _ body: @escaping @Sendable (Item) -> Outcome
     ) -> [Outcome] {
         guard items.count > 1 else { return items.map(body) }
         let progress = WaitingQueue(Progress<Outcome>(count: items.count))
@@ -13,7 +14,7 @@ extension WorkerPool {
                 progress.change { $0.end(index, outcome) }
             }
         }
-        for _ in 0..<min(items.count - 1, helpers) { run(work) }
+        for _ in 1..<min(items.count, threadsMax) { run(work) }
         work()
         return progress.wait { $0.all }
     }

@@ -8,8 +8,8 @@ public final class WorkerPool: Sendable {
         var isEnding = false
     }
 
+    let threadsMax: Int
     private let name: String
-    private let threadsMax: Int
     private let line = WaitingQueue(State())
 
     public init(name: String, threadsMax: Int) {

@@ -62,6 +62,15 @@ public struct DirectoryEntry: Hashable, Sendable {
     }
 }
 
+/// What is synced by its name, and so takes no descriptor while it waits. The kernel tells who opens a file later of a
+/// lost write only as long as it has the file in memory: records are not synced so.
+public enum SyncPath: Hashable, Sendable {
+    /// A small file that is never changed but replaced, and whose loss a start notices.
+    case file(String)
+    /// The creations, renames and removals in a directory.
+    case directory(String)
+}
+
 /// Files by absolute path. Every call may block on the disk; all may come from any thread.
 public protocol FileSystem: AnyObject, Sendable {
     func open(_ path: String, _ mode: OpenMode) throws(FileError) -> any File
@@ -126,6 +135,14 @@ public protocol File: AnyObject, Sendable {
 }
 
 extension FileSystem {
+    /// Blocks until it is durable.
+    public func sync(_ path: SyncPath) throws(FileError) {
+        switch path {
+        case .file(let path): try open(path, .readWrite).sync()
+        case .directory(let path): try syncDirectory(path)
+        }
+    }
+
     /// Makes an empty file whose name is all that it says, durably. Blocks on the disk. If there is no room for it,
     /// nothing has changed.
     public func leaveMark(_ name: String, in directory: String) throws(FileError) {
@@ -146,11 +163,11 @@ extension File {
 /// Makes files of one log directory durable off the loops (group commit). One per directory, so that a
 /// stalled disk holds back only its own partitions.
 public protocol Flusher: AnyObject, Sendable {
-    /// Syncs what was written to `files` before the call, and after them the entries of `directories`, all of
+    /// Syncs what was written to `files` before the call, and after them `paths`, all of
     /// which lie in the flusher's; then runs `completion` on `loop` with the first failure, or nil. Requests
     /// that name the same file end in their order, others in any. Those that have to wait are served together.
     func sync(
-        _ files: [any File], directories: [String], on loop: any Loop,
+        _ files: [any File], paths: [SyncPath], on loop: any Loop,
         completion: @escaping @Sendable (FileError?) -> Void)
 
     /// Runs other blocking work (checkpoints, snapshots, deletion), one piece at a time and in order, after the syncs
@@ -167,6 +184,6 @@ extension Flusher {
         _ files: [any File], on loop: any Loop,
         completion: @escaping @Sendable (FileError?) -> Void
     ) {
-        sync(files, directories: [], on: loop, completion: completion)
+        sync(files, paths: [], on: loop, completion: completion)
     }
 }

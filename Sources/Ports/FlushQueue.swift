@@ -11,7 +11,7 @@ public struct FlushQueue: Sendable {
     /// What `Flusher.sync` was called with.
     public struct Request: Sendable {
         public let files: [any File]
-        public let directories: [String]
+        public let paths: [SyncPath]
         public let loop: any Loop
         public let completion: @Sendable (FileError?) -> Void
     }
@@ -43,12 +43,12 @@ public struct FlushQueue: Sendable {
     public var isWaiting: Bool { !requests.isEmpty || !work.isEmpty }
 
     public mutating func add(
-        _ files: [any File], directories: [String], on loop: any Loop,
+        _ files: [any File], paths: [SyncPath], on loop: any Loop,
         completion: @escaping @Sendable (FileError?) -> Void
     ) {
         requests.append(
-            Request(files: files, directories: directories, loop: loop, completion: completion))
-        requestedCount += max(1, files.count + directories.count)
+            Request(files: files, paths: paths, loop: loop, completion: completion))
+        requestedCount += max(1, files.count + paths.count)
     }
 
     public mutating func add(work: @escaping @Sendable () -> Void) { self.work.append(work) }

@@ -1,9 +1,7 @@
 """Whether the cost of a request grows with what a broker holds: partitions, or connections."""
 
-import resource
-
 import frames
-from cluster import Cluster
+from cluster import Cluster, many_descriptors
 from usage import cpu
 
 STEPS = (10, 100, 1_000, 10_000)
@@ -14,13 +12,9 @@ REQUESTS, UNDER_WAY = 10_000, 10
 
 def curves(table, runs):
     """Processor time of requests that are the same each time, ten under way; one record is written, or nothing read."""
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-    try:
+    with many_descriptors():
         _partitions(table, runs)
         _connections(table, runs)
-    finally:
-        resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
 def _partitions(table, runs):

@@ -1,10 +1,9 @@
 """What is no load: a start, an idle node, a thousand partitions, leaders that move."""
 
-import resource
 import socket
 import time
 
-from cluster import Cluster
+from cluster import Cluster, many_descriptors
 from failover_bench import KINDS, rebalance, trial
 from usage import cpu, resident
 
@@ -28,17 +27,14 @@ def start(table, runs):
 
 def idle(table, runs):
     """Memory and processor time of a node that only holds connections."""
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-    try:
+    with many_descriptors() as hard:
         for count, most in ((100, "<= 30"), (10_000, "<= 150")):
-            if count + 100 > hard:
+            # A node leaves an eighth of its descriptors to others than clients.
+            if count + 100 > hard * 7 / 8:
                 raise AssertionError(f"{count} connections need more open files than {hard}")
             with Cluster(1) as cluster:
                 cluster.start()
                 _hold(table, cluster.nodes[1], count, most, runs)
-    finally:
-        resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
 def _hold(table, node, count, most, runs):

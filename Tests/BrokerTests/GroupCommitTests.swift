@@ -20,7 +20,7 @@ struct GroupCommitTests {
         func end(_ index: Int) { requests.withLock { $0.remove(at: index) }.end(nil) }
 
         func sync(
-            _ files: [any File], directories: [String], on loop: any Loop,
+            _ files: [any File], paths: [SyncPath], on loop: any Loop,
             completion: @escaping @Sendable (FileError?) -> Void
         ) {
             let names = files.map { String($0.path.split(separator: "/")[1]) }

@@ -6,7 +6,7 @@ final class NoFlusher: Flusher {
     let busySince: Instant? = nil
 
     func sync(
-        _ files: [any File], directories: [String], on loop: any Loop,
+        _ files: [any File], paths: [SyncPath], on loop: any Loop,
         completion: @escaping @Sendable (FileError?) -> Void
     ) { preconditionFailure("nothing is synced here") }
 

@@ -4,7 +4,9 @@ Everything lives below one directory and on ports from MARTLET_TEST_PORT_BASE, s
 meet. A node is ended by its own process id only.
 """
 
+import contextlib
 import os
+import resource
 import shutil
 import signal
 import socket
@@ -32,6 +34,17 @@ def run(*arguments, timeout=60, check=True, input=None, binary=BINARY):
         raise AssertionError(
             f"martlet {' '.join(arguments)} exited {done.returncode}\n{done.stdout}{done.stderr}")
     return done
+
+
+@contextlib.contextmanager
+def many_descriptors():
+    """Lets this process open as many files as it may ever; answers with their number."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+    try:
+        yield hard
+    finally:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
 def crc32c(data):

@@ -17,7 +17,7 @@ import unittest
 
 from confluent_kafka import Producer
 
-from cluster import BINARY, Cluster, crc32c, run
+from cluster import BINARY, Cluster, crc32c, many_descriptors, run
 
 # What a peer does wrong is logged once in ten seconds for each kind of fault and host, so each test comes
 # from a host of its own. All of 127/8 is this machine.
@@ -153,10 +153,8 @@ class Strangers(Visits):
             self.assertLess(self.resident() - before, 64 << 20)
 
     def test_ten_thousand_connects(self):
-        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-        resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-        self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, (soft, hard))
-        at_once = min(10_000, hard - 200, self.descriptor_limit() - 500)
+        hard = self.enterContext(many_descriptors())
+        at_once = min(10_000, hard - 200, self.descriptor_limit() * 7 // 8 - 500)
         before = self.descriptors()
         began = time.monotonic()
         left = 10_000

@@ -100,11 +100,16 @@ struct PartitionLogFilesTests {
                 == [0, 0, 0, 0, 0, 0, 0x02, 0x58, 0, 0, 0, 0])
     }
 
+    private static let pathsOfFirstCommit: [SyncPath] = [
+        .file(TestLog.directory + "/partition.metadata"), .directory(TestLog.directory),
+        .directory("/data"),
+    ]
+
     @Test func `are synced with their directory by the first commit, and not again`() throws {
         var test = try TestLog()
         try test.append([1])
         let ticket = try #require(test.log.prepareFlush())
-        #expect(ticket.directories == [TestLog.directory, "/data"])
+        #expect(ticket.paths == Self.pathsOfFirstCommit)
         #expect(test.log.durableOffset == 0)
         try ticket.sync(on: test.system)
         #expect(test.log.flushCompleted(ticket))
@@ -113,7 +118,7 @@ struct PartitionLogFilesTests {
         #expect(test.log.prepareFlush() == nil)
         try test.append([2])
         let next = try #require(test.log.prepareFlush())
-        #expect(next.directories == [])
+        #expect(next.paths == [])
         #expect(next.files.count == 1)
         try test.checkpoint()
         #expect(test.log.recoveryPoint == 2)
@@ -126,8 +131,7 @@ struct PartitionLogFilesTests {
         try test.append([1])
         try test.crashAndStart(keepEverything: true)
         let ticket = try #require(test.log.prepareFlush())
-        #expect(ticket.directories == [TestLog.directory, "/data"])
-        #expect(ticket.files.contains { $0.path.hasSuffix("/partition.metadata") })
+        #expect(ticket.paths == Self.pathsOfFirstCommit)
         try ticket.sync(on: test.system)
         test.log.flushCompleted(ticket)
         #expect(test.log.prepareFlush() == nil)

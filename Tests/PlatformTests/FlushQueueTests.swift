@@ -11,7 +11,7 @@ final class FlushQueueTests {
     init() throws { loop = try RunningLoop() }
 
     private func ask(_ indexes: Range<Int>) {
-        queue.add(Array(files[indexes]), directories: [], on: loop.loop) { _ in }
+        queue.add(Array(files[indexes]), paths: [], on: loop.loop) { _ in }
     }
 
     private func begin(at nanoseconds: Int64 = 1) -> FlushQueue.Turn? {

@@ -90,7 +90,8 @@ struct LinuxFlusherTests {
             files.append(try directory.files.open(made[index] + "/f", .create))
         }
         let done = Inbox<FileError?>()
-        flusher.sync(files, directories: made, on: loop.loop) { done.put($0) }
+        let paths = made.flatMap { [SyncPath.file($0 + "/f"), .directory($0)] }
+        flusher.sync(files, paths: paths, on: loop.loop) { done.put($0) }
         #expect(try done.take() == nil)
     }
 
@@ -104,9 +105,11 @@ struct LinuxFlusherTests {
         let files = try make(2)
         let done = Inbox<FileError?>()
         flusher.sync(
-            [files[0]], directories: [directory.path("nowhere")], on: loop.loop
+            [files[0]], paths: [.directory(directory.path("nowhere"))], on: loop.loop
         ) { done.put($0) }
-        flusher.sync([files[1]], directories: [directory.path], on: loop.loop) { done.put($0) }
+        flusher.sync([files[1]], paths: [.directory(directory.path)], on: loop.loop) {
+            done.put($0)
+        }
         slow.leave.put(nil)
         #expect(try done.take()?.kind == .notFound)
         #expect(try done.take() == nil)

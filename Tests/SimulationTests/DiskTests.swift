@@ -118,6 +118,13 @@ struct DiskTests {
         #expect(files.exists("/late"))
     }
 
+    @Test func `syncs a file by its name`() throws {
+        _ = try write("kept")
+        try files.sync(.file(path))
+        #expect(disk.durableBytes(of: path)?.utf8 == "kept")
+        #expect(throws: FileError.self) { try files.sync(.file("/data/other")) }
+    }
+
     @Test func `loses a tail or a file behind the back of its users`() throws {
         try write("abcdef").sync()
         disk.resize(path, to: 2)

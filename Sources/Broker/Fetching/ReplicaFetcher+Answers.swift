@@ -138,7 +138,7 @@ extension ReplicaFetcher {
         let until = shard.loop.now + pause
         member.failures += 1
         member.pausedUntil = until
-        markChanged(key)
+        markChanged(member)
         askAgain(key, at: until)
     }
 
@@ -173,8 +173,7 @@ extension ReplicaFetcher {
                     self.delay(partition.key)
                     return
                 }
-                self.markChanged(partition.key)
-                self.pumpSoon()
+                self.again(partition)
             } catch {
                 self.failedLocally(error, partition)
             }

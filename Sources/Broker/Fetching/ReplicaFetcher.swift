@@ -113,19 +113,16 @@ final class ReplicaFetcher {
     /// The partition's log ends or begins elsewhere than the leader was told.
     func again(_ partition: Partition) {
         guard members[partition.key]?.partition === partition else { return }
-        markChanged(partition.key)
-        pumpSoon()
+        askAgain(partition.key)
     }
 
     func askAgain(_ key: PartitionKey, at time: Instant) {
-        shard.loop.arm(at: time) {
-            self.markChanged(key)
-            self.pumpSoon()
-        }
+        shard.loop.arm(at: time) { self.askAgain(key) }
     }
 
-    func markChanged(_ key: PartitionKey) {
+    private func askAgain(_ key: PartitionKey) {
         if let member = members[key] { markChanged(member) }
+        pumpSoon()
     }
 
     func markChanged(_ member: Member) {

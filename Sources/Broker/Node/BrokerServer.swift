@@ -264,7 +264,9 @@ public final class BrokerServer: Sendable {
             sendBufferBytes: settings.int("socket.send.buffer.bytes"),
             receiveBufferBytes: settings.int("socket.receive.buffer.bytes"),
             backlog: settings.int("socket.listen.backlog.size"),
-            idleLimit: node.configuration.connectionsMaxIdle)
+            idleLimit: node.configuration.connectionsMaxIdle,
+            descriptorsSpared: node.configuration.limitsConnections(to: context)
+                ? SparedDescriptors.byClients : SparedDescriptors.byAll)
         return try node.world.transport.listen(
             host: endpoint.host, port: endpoint.port, options: options,
             loops: node.world.dataLoops

@@ -25,7 +25,9 @@ final class MetricsServer {
     ) throws(NetworkError) -> any Listener {
         try transport.listen(
             host: host, port: port,
-            options: SocketOptions(framing: .none, idleLimit: idleLimit), loops: [loop]
+            options: SocketOptions(
+                framing: .none, idleLimit: idleLimit, descriptorsSpared: SparedDescriptors.byAll),
+            loops: [loop]
         ) { _ in MetricsConnection(source) }
     }
 }

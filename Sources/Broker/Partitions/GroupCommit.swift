@@ -10,19 +10,15 @@ final class GroupCommit {
     /// Where a partition stands.
     enum Stage {
         case idle
-        /// In its lane, for the end of the turn.
+        /// For the end of the turn.
         case listed
         case syncing
         /// Written to since the sync that runs was asked for.
         case syncingAndWritten
     }
 
-    /// Partitions of one directory.
-    private final class Lane {
-        var dirty: [Partition] = []
-    }
-
-    private var lanes: [DirectoryID: Lane] = [:]
+    /// By directory.
+    private var listed: [DirectoryID: [Partition]] = [:]
     private let loop: any Loop
     private let metrics: ShardMetrics
 
@@ -39,25 +35,16 @@ final class GroupCommit {
         case .idle:
             partition.commitStage = .listed
             let directory = partition.directory
-            let lane = lane(of: directory)
-            if lane.dirty.isEmpty { loop.atEndOfTurn { self.begin(lane, directory) } }
-            lane.dirty.append(partition)
+            if listed[directory.id] == nil { loop.atEndOfTurn { self.begin(in: directory) } }
+            listed[directory.id, default: []].append(partition)
         }
     }
 
-    private func lane(of directory: LogDirectoryHandle) -> Lane {
-        if let lane = lanes[directory.id] { return lane }
-        let lane = Lane()
-        lanes[directory.id] = lane
-        return lane
-    }
-
-    private func begin(_ lane: Lane, _ directory: LogDirectoryHandle) {
-        let dirty = lane.dirty
-        lane.dirty = []
+    private func begin(in directory: LogDirectoryHandle) {
+        let written = listed.removeValue(forKey: directory.id) ?? []
         var group: [Asked] = []
-        // Who has moved away waits in another lane, if at all.
-        for partition in dirty where partition.directory === directory {
+        // Who has moved away is listed in the other directory, if at all.
+        for partition in written where partition.directory === directory {
             let ticket = partition.log.prepareFlush()
             partition.commitStage = ticket == nil ? .idle : .syncing
             if let ticket { group.append(Asked(partition, ticket)) }
@@ -100,28 +87,19 @@ final class GroupCommit {
         }
     }
 
-    /// Makes everything of every log durable that a recovery would have to check, in one round.
-    func checkpoint(_ partitions: [Partition]) {
-        var order: [DirectoryID] = []
-        var groups: [DirectoryID: [Asked]] = [:]
-        for partition in partitions where !partition.isOffline {
-            do throws(LogError) {
-                if let ticket = try partition.log.prepareCheckpoint() {
-                    let id = partition.directory.id
-                    if groups[id] == nil { order.append(id) }
-                    groups[id, default: []].append(Asked(partition, ticket))
-                }
-            } catch {
-                partition.storageFailed(error)
+    /// Makes everything of a log durable that a recovery would have to check. The flusher gathers those of a round.
+    func checkpoint(_ partition: Partition) {
+        guard !partition.isOffline else { return }
+        do throws(LogError) {
+            guard let ticket = try partition.log.prepareCheckpoint() else { return }
+            let directory = partition.directory
+            let bound = LoopBound((self, Asked(partition, ticket), directory), on: loop)
+            directory.flusher.sync([ticket], on: loop) { failure in
+                let (commit, asked, directory) = bound.take()
+                commit.settle([asked], directory, failure)
             }
-        }
-        for group in order.compactMap({ groups[$0] }) {
-            let directory = group[0].partition.directory
-            let bound = LoopBound((self, group, directory), on: loop)
-            directory.flusher.sync(group.map(\.ticket), on: loop) { failure in
-                let (commit, group, directory) = bound.take()
-                commit.settle(group, directory, failure)
-            }
+        } catch {
+            partition.storageFailed(error)
         }
     }
 }

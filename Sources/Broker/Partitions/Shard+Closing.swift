@@ -8,7 +8,7 @@ internal import Telemetry
 /// What they write is synced together. Thousands of logs that wait for the disk one after the other take longer than
 /// a process is given to end.
 extension Shard {
-    /// Logs that all loops together close between two syncs. Each keeps some five files open until then.
+    /// Logs that all loops together close between two syncs. Each keeps some four files open until then.
     private static let closedTogetherMax = 500
 
     private typealias Closed = (partition: Partition, ticket: FlushTicket)

@@ -45,21 +45,24 @@ extension Shard {
     }
 
     /// Removes what retention no longer keeps, and what lies below the start of the log.
-    func removeOldSegments() { removeOldSegments(of: partitionsInOrder[...]) }
+    func removeOldSegments() { goRound(partitionsInOrder[...], removeOldSegments(of:)) }
+
+    /// Makes everything of every log durable that a recovery would have to check.
+    func checkpointLogs() { goRound(partitionsInOrder[...], groupCommit.checkpoint) }
 
     /// How long a round over all partitions may keep the loop at a time.
     private static let upkeepTurnMax = Duration.milliseconds(2)
 
-    private func removeOldSegments(of waiting: ArraySlice<Partition>) {
+    private func goRound(_ waiting: ArraySlice<Partition>, _ visit: @escaping (Partition) -> Void) {
         var waiting = waiting
         let began = loop.clock
         while let partition = waiting.popFirst(), !isClosed {
-            if partitions[partition.key] === partition { removeOldSegments(of: partition) }
+            if partitions[partition.key] === partition { visit(partition) }
             if loop.clock - began > Self.upkeepTurnMax { break }
         }
         guard !waiting.isEmpty else { return }
-        let bound = LoopBound((self, waiting), on: loop)
-        bound.post { shard, waiting in shard.removeOldSegments(of: waiting) }
+        let bound = LoopBound((self, waiting, visit), on: loop)
+        bound.post { shard, waiting, visit in shard.goRound(waiting, visit) }
     }
 
     func removeOldSegments(of partition: Partition) {

@@ -183,7 +183,7 @@ extension MetadataStore {
         return reader
     }
 
-    /// Writes a snapshot durably and answers its length. Blocks on the disk; for the flusher's thread.
+    /// Writes a snapshot durably and answers its length. Blocks on the disk; work for the flusher.
     static func write(
         _ snapshot: MetadataSnapshot, to files: LogStorage.SnapshotStore
     ) throws(LogError) -> Int64 {
@@ -245,7 +245,7 @@ extension MetadataStore {
     }
 
     /// Makes what was received durable under its own name, if it is sound; else removes it. Blocks on the
-    /// disk; for the flusher's thread.
+    /// disk; work for the flusher.
     static func adopt(
         _ received: SnapshotWriter, from files: LogStorage.SnapshotStore
     ) throws(MetadataStoreError) -> MetadataSnapshot {

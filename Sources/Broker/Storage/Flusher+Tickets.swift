@@ -9,11 +9,8 @@ extension Flusher {
         completion: @escaping @Sendable (FileError?) -> Void
     ) {
         let files = tickets.flatMap(\.files)
-        var directories: [String] = []
-        var seen: Set<String> = []
-        for directory in tickets.flatMap(\.directories) where seen.insert(directory).inserted {
-            directories.append(directory)
-        }
-        sync(files, directories: directories, on: loop, completion: completion)
+        var seen: Set<SyncPath> = []
+        let paths = tickets.flatMap(\.paths).filter { seen.insert($0).inserted }
+        sync(files, paths: paths, on: loop, completion: completion)
     }
 }

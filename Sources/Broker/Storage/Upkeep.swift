@@ -189,7 +189,7 @@ final class Upkeep {
     /// First makes everything durable that a restart would otherwise have to check, then says so.
     private func checkpointRecovery() {
         let me = LoopBound(self, on: loop)
-        for shard in shards { shard.post { $0.groupCommit.checkpoint($0.partitionsInOrder) } }
+        for shard in shards { shard.post { $0.checkpointLogs() } }
         // The syncs take their time; what they reached is written with the next round at the latest.
         loop.arm(at: loop.now + .seconds(2)) { me.take().checkpoint(.recoveryPoint) }
     }
@@ -244,7 +244,7 @@ final class Upkeep {
             }, on: loop)
         for open in directories {
             let id = open.handle.id
-            // Behind whatever the directory's thread still has to do, so that nothing older is written last.
+            // Behind whatever the directory's flusher still has to do, so that nothing older is written last.
             open.handle.flusher.perform {
                 defer { last.post { $0() } }
                 guard !open.handle.isOffline else { return }

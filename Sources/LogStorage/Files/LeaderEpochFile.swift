@@ -32,12 +32,9 @@ struct LeaderEpochFile {
         return entries
     }
 
-    /// Replaces the file and gives it back for a later sync, unless `isDurable` asks for it at
-    /// once.
-    func write(
-        _ entries: [LeaderEpochCache.Entry], isDurable: Bool
-    ) throws(FileError) -> any File {
+    /// Replaces the file. Unless `isDurable`, the caller syncs it later.
+    func write(_ entries: [LeaderEpochCache.Entry], isDurable: Bool) throws(FileError) {
         let lines = entries.map { "\($0.epoch.rawValue) \($0.startOffset.rawValue)" }
-        return try file.replace(with: CheckpointText.render(lines), isDurable: isDurable)
+        try file.replace(with: CheckpointText.render(lines), isDurable: isDurable)
     }
 }

@@ -36,13 +36,8 @@ struct PartitionMetadataFile {
         return TopicID(topicID)
     }
 
-    /// The file as it is, to be synced.
-    func open() throws(FileError) -> any File {
-        try file.fileSystem.open(file.path, .readWrite)
-    }
-
-    /// Writes the file and gives it back: it is synced with the first batch of the log.
-    func write(_ topicID: TopicID) throws(FileError) -> any File {
+    /// Writes the file. It is synced with the first batch of the log.
+    func write(_ topicID: TopicID) throws(FileError) {
         try file.replace(
             with: SharedBytes(utf8: "version: 0\ntopic_id: \(topicID)"), isDurable: false)
     }

@@ -7,13 +7,14 @@ public struct FlushTicket: Sendable {
     public let partition: TopicPartition
     /// Files with bytes that may not be on the disk.
     public let files: [any File]
-    /// Directories in which files came or went, to be synced after the files. Often empty. Many
-    /// logs name the same parent: once for all is enough.
-    public let directories: [String]
+    /// Small files, of which thousands of logs may have one at the same time, and directories in which files came or
+    /// went: to be synced after the files. Often empty. Many logs name the same parent: once for all is enough.
+    public let paths: [SyncPath]
     /// Everything below is durable afterwards.
     public let endOffset: Offset
 
     let isCheckpoint: Bool
+    let hasTopicID: Bool
     let generation: Int
     let directoryChanges: Int
     let parentChanges: Int
@@ -22,7 +23,7 @@ public struct FlushTicket: Sendable {
     /// Does all of it here and now. Blocks on the disk.
     public func sync(on fileSystem: any FileSystem) throws(FileError) {
         for file in files { try file.sync() }
-        for directory in directories { try fileSystem.syncDirectory(directory) }
+        for path in paths { try fileSystem.sync(path) }
     }
 }
 
@@ -32,6 +33,8 @@ struct FlushState {
     var generation = 0
     /// The log was cut since its last sync, or may have been by a process that was killed.
     var isCutUnsynced = false
+    /// `partition.metadata` was written and not synced, or may have been by such a process.
+    var isTopicIDUnsynced = false
     /// Creations, renames and removals in the log's directory, and how many of them are durable.
     var directoryChanges = 0
     var directorySynced = 0

@@ -19,8 +19,8 @@ extension PartitionLog {
         }
         if let topicID, topicID != .zero {
             let file = PartitionMetadataFile(in: directory, on: fileSystem)
-            let written = try onDisk { () throws(FileError) in try file.write(topicID) }
-            flushing.note([written], upTo: logEndOffset)
+            try onDisk { () throws(FileError) in try file.write(topicID) }
+            flushing.isTopicIDUnsynced = true
             flushing.directoryChanges += 1
         }
         state = .present(hasMetadata: true)

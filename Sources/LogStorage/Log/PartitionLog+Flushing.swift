@@ -14,7 +14,7 @@ extension PartitionLog {
     /// What to sync so that everything appended until now is durable. Nil if it is.
     public func prepareFlush() -> FlushTicket? {
         guard isOnDisk, hasUnsynced else { return nil }
-        return openFilesTicket(isCheckpoint: false, files: [])
+        return ticket(isCheckpoint: false, files: unsyncedFiles(beside: []))
     }
 
     /// What to sync so that a restart need not look at anything appended until now. Writes index
@@ -38,9 +38,9 @@ extension PartitionLog {
         if flushing.bytesSinceSnapshot >= LogLimit.snapshotInterval {
             try takeProducerSnapshot(at: logEndOffset)
         }
-        var files = flushing.waitingForCheckpoint
-        if !areEpochsSaved { files.append(try writeEpochs(isDurable: false)) }
-        return openFilesTicket(isCheckpoint: true, files: files)
+        return ticket(
+            isCheckpoint: true, files: unsyncedFiles(beside: flushing.waitingForCheckpoint),
+            paths: areEpochsSaved ? [] : [try writeEpochs(isDurable: false)])
     }
 
     /// The ticket's files and directories are durable. Answers whether the durable offset moved. A
@@ -52,6 +52,7 @@ extension PartitionLog {
         flushing.parentSynced = max(flushing.parentSynced, ticket.parentChanges)
         flushing.forget(ticket)
         flushing.isCutUnsynced = false
+        if ticket.hasTopicID { flushing.isTopicIDUnsynced = false }
         if ticket.isCheckpoint {
             flushing.epochsSaved = max(flushing.epochsSaved, ticket.epochsChanged)
             recoveryPoint = max(recoveryPoint, ticket.endOffset)
@@ -64,12 +65,13 @@ extension PartitionLog {
     /// What must be on the disk before the segments in front of `next` go, for they told it too: where the log begins
     /// and ends, and who has written to it. Where nothing of the log is left, also its epochs.
     func prepareRemoval(before next: Segment) throws(LogError) -> FlushTicket {
-        var files = flushing.waitingForCheckpoint
+        let files = flushing.waitingForCheckpoint
+        var paths: [SyncPath] = []
         if !next.isOnDisk {
             try makeFiles()
-            files.append(try writeEpochs(isDurable: false))
+            paths.append(try writeEpochs(isDurable: false))
         }
-        return ticket(isCheckpoint: false, files: files)
+        return ticket(isCheckpoint: false, files: files, paths: paths)
     }
 
     /// Writes and syncs everything here and now. Blocks on the disk.
@@ -111,7 +113,7 @@ extension PartitionLog {
     }
 
     /// Lets go of descriptors; whoever reads or writes next opens the files again.
-    private func releaseFiles(of segments: ArraySlice<Segment>) {
+    func releaseFiles(of segments: ArraySlice<Segment>) {
         for segment in segments { segment.release() }
     }
 
@@ -119,7 +121,7 @@ extension PartitionLog {
 
     private var hasUnsynced: Bool {
         durableOffset < logEndOffset || isCutUnsynced || !flushing.waiting.isEmpty
-            || flushing.directorySynced < flushing.directoryChanges
+            || flushing.isTopicIDUnsynced || flushing.directorySynced < flushing.directoryChanges
             || flushing.parentSynced < flushing.parentChanges
     }
 
@@ -128,35 +130,40 @@ extension PartitionLog {
             || !flushing.waitingForCheckpoint.isEmpty
     }
 
-    private func openFilesTicket(isCheckpoint: Bool, files: [any File]) -> FlushTicket {
+    private func unsyncedFiles(beside files: [any File]) -> [any File] {
         var files = files + flushing.waiting.map(\.file)
         if let file = active.openLogFile, !files.contains(where: { $0 === file }) {
             files.append(file)
         }
-        return ticket(isCheckpoint: isCheckpoint, files: files)
+        return files
     }
 
-    private func ticket(isCheckpoint: Bool, files: [any File]) -> FlushTicket {
-        var directories: [String] = []
-        if flushing.directorySynced < flushing.directoryChanges { directories.append(directory) }
+    private func ticket(isCheckpoint: Bool, files: [any File], paths: [SyncPath] = [])
+        -> FlushTicket
+    {
+        var paths = paths
+        if flushing.isTopicIDUnsynced {
+            paths.append(.file(PathName.join(directory, PartitionMetadataFile.name)))
+        }
+        if flushing.directorySynced < flushing.directoryChanges {
+            paths.append(.directory(directory))
+        }
         if flushing.parentSynced < flushing.parentChanges {
-            directories.append(PathName.parent(of: directory))
+            paths.append(.directory(PathName.parent(of: directory)))
         }
         return FlushTicket(
-            partition: partition, files: files, directories: directories,
-            endOffset: logEndOffset, isCheckpoint: isCheckpoint,
+            partition: partition, files: files, paths: paths, endOffset: logEndOffset,
+            isCheckpoint: isCheckpoint, hasTopicID: flushing.isTopicIDUnsynced,
             generation: flushing.generation, directoryChanges: flushing.directoryChanges,
             parentChanges: flushing.parentChanges, epochsChanged: flushing.epochsChanged)
     }
 
     /// Replaces the epoch file. Unless durable at once, the file joins a flush.
-    func writeEpochs(isDurable: Bool) throws(LogError) -> any File {
+    func writeEpochs(isDurable: Bool) throws(LogError) -> SyncPath {
         let file = LeaderEpochFile(in: directory, on: fileSystem)
-        let written = try onDisk { () throws(FileError) in
-            try file.write(epochs.entries, isDurable: isDurable)
-        }
+        try onDisk { () throws(FileError) in try file.write(epochs.entries, isDurable: isDurable) }
         flushing.directoryChanges += 1
         if isDurable { flushing.epochsSaved = flushing.epochsChanged }
-        return written
+        return .file(file.file.path)
     }
 }

@@ -43,6 +43,9 @@ extension PartitionLog {
         if topicID != nil { try log.materialize() }
         // The next start may not believe in the gaps, but it looks at nothing below the recovery point.
         if log.opening.hasGaps { try log.flush() }
+        // Thousands are opened at a start: each keeps one descriptor, and those that wait for a sync.
+        log.releaseFiles(of: log.segments.dropLast())
+        log.active.releaseIndexes()
         return log
     }
 
@@ -140,9 +143,7 @@ extension PartitionLog {
             flushing.note(try segments.recentFiles(above: durableOffset), upTo: logEndOffset)
             // Nor has it synced whose the log is, if it was killed before the first sync.
             if history.recoveryPoint == .zero, case .present(hasMetadata: true) = state {
-                let file = PartitionMetadataFile(in: directory, on: fileSystem)
-                let found = try onDisk { () throws(FileError) in try file.open() }
-                flushing.note([found], upTo: logEndOffset)
+                flushing.isTopicIDUnsynced = true
             }
             // Where an empty log begins is told by names alone, which a killed process need not have synced.
             if size == 0 { durableOffset = min(history.recoveryPoint, logEndOffset) }

@@ -254,6 +254,10 @@ final class Segment {
     /// are done.
     func release() {
         openFile = nil
+        releaseIndexes()
+    }
+
+    func releaseIndexes() {
         offsetIndex.release()
         timeIndex.release()
         transactionIndex.release()

@@ -29,24 +29,11 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
     var busySince: Instant? { queue.busySince }
 
     func sync(
-        _ files: [any File], directories: [String], on loop: any Loop,
+        _ files: [any File], paths: [SyncPath], on loop: any Loop,
         completion: @escaping @Sendable (FileError?) -> Void
     ) {
         guard process.isAlive else { return }
-        guard directories.isEmpty else {
-            perform { [system] in
-                do throws(FileError) {
-                    for file in files { try file.sync() }
-                    for directory in directories { try system.syncDirectory(directory) }
-                    loop.post { completion(nil) }
-                } catch {
-                    let failure = error
-                    loop.post { completion(failure) }
-                }
-            }
-            return
-        }
-        queue.add(files, directories: [], on: loop, completion: completion)
+        queue.add(files, paths: paths, on: loop, completion: completion)
         beginSoon()
     }
 
@@ -84,18 +71,35 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
             time.schedule(at: stalledUntil) { self.finish(turn, marked) }
             return
         }
-        for (request, files) in zip(turn.requests, marked) {
-            var failure: FileError?
-            for (file, mark) in files where failure == nil {
-                do throws(FileError) {
-                    try file.finishSync(mark)
-                } catch {
-                    failure = error
-                }
+        let ofFiles = marked.map { files in
+            Self.firstFailure(of: files) { begun throws(FileError) in
+                try begun.file.finishSync(begun.mark)
             }
-            let outcome = failure
+        }
+        if turn.requests.allSatisfy(\.paths.isEmpty) { return tell(turn, ofFiles) }
+        // Paths after files, as on Linux. Their syncs vouch for what is there when they begin.
+        let failures = zip(turn.requests, ofFiles).map { request, failure in
+            failure ?? Self.firstFailure(of: request.paths, system.sync)
+        }
+        time.schedule(after: disk.drawSyncLength()) { self.tell(turn, failures) }
+    }
+
+    private static func firstFailure<Item>(
+        of items: [Item], _ sync: (Item) throws(FileError) -> Void
+    ) -> FileError? {
+        do throws(FileError) {
+            for item in items { try sync(item) }
+            return nil
+        } catch {
+            return error
+        }
+    }
+
+    private func tell(_ turn: FlushQueue.Turn, _ failures: [FileError?]) {
+        guard process.mayRun(orLater: { [self] in tell(turn, failures) }) else { return }
+        for (request, failure) in zip(turn.requests, failures) {
             let completion = request.completion
-            request.loop.post { completion(outcome) }
+            request.loop.post { completion(failure) }
         }
         performWork(of: turn)
     }

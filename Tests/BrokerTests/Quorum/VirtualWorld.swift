@@ -77,13 +77,13 @@ final class VirtualFlusher: Flusher, @unchecked Sendable {
     }
 
     func sync(
-        _ files: [any File], directories: [String], on loop: any Loop,
+        _ files: [any File], paths: [SyncPath], on loop: any Loop,
         completion: @escaping @Sendable (FileError?) -> Void
     ) {
         perform { [disk] in
             do throws(FileError) {
                 for file in files { try file.sync() }
-                for directory in directories { try disk.syncDirectory(directory) }
+                for path in paths { try disk.sync(path) }
                 loop.post { completion(nil) }
             } catch {
                 let failure = error
