@@ -58,7 +58,7 @@ public final class LinuxTransport: Transport {
         let turn = Mutex(0)
         let services = services
         return TCPListener(
-            sockets, port: chosen, sparing: options.descriptorsSpared, on: networks[0].loop,
+            sockets, port: chosen, refusesFrom: options.refusesFrom, on: networks[0].loop,
             report: report
         ) { accepted in
             let index = turn.withLock { turn in

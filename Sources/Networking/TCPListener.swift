@@ -8,14 +8,11 @@ internal import Synchronization
 /// A listening port: one socket per address of its host, all accepted from on the first loop, which
 /// hands the connections round to the loops.
 ///
-/// Connections leave a share of the process's descriptors alone, for a log directory that cannot open a file goes
-/// offline. The kernel gives out the lowest number that is free: so a connection's own tells how many are in use.
-///
 /// When the process has no descriptor left, the kernel would report the waiting connection for
 /// ever. So one descriptor is held in reserve: it is given up to take the connection and close it,
 /// and then taken back.
 final class TCPListener: Listener, @unchecked Sendable {
-    // SAFETY: `port`, `spared`, `home` and the closures never change; the rest is used on `home` only, after
+    // SAFETY: `port`, `refusesFrom`, `home` and the closures never change; the rest is used on `home` only, after
     // `init`.
 
     /// Connections accepted in a row, before others have their turn.
@@ -28,7 +25,7 @@ final class TCPListener: Listener, @unchecked Sendable {
     typealias Adopt = @Sendable (_ accepted: AcceptedSocket) -> Void
 
     let port: UInt16
-    private let spared: Double
+    private let refusesFrom: DescriptorSupply?
     private let home: EpollLoop
     private let adopt: Adopt
     private let report: @Sendable (TransportTrouble) -> Void
@@ -39,11 +36,11 @@ final class TCPListener: Listener, @unchecked Sendable {
     private var nextReport = Instant.zero
 
     init(
-        _ sockets: [BoundSocket], port: UInt16, sparing spared: Double, on home: EpollLoop,
+        _ sockets: [BoundSocket], port: UInt16, refusesFrom: DescriptorSupply?, on home: EpollLoop,
         report: @escaping @Sendable (TransportTrouble) -> Void, adopt: @escaping Adopt
     ) {
         self.port = port
-        self.spared = spared
+        self.refusesFrom = refusesFrom
         self.home = home
         self.adopt = adopt
         self.report = report
@@ -115,14 +112,12 @@ final class TCPListener: Listener, @unchecked Sendable {
         }
     }
 
-    /// Nil if the connection would have taken a descriptor that is spared.
+    /// Nil if the connection was closed, for descriptors are scarce.
     private func accept(at door: Door) throws(Errno) -> AcceptedSocket? {
         var address = SocketAddress()
         let raw = unsafe martlet_accept(door.socket.raw, &address.storage, &address.length)
         let descriptor = try OwnedDescriptor(opening: raw)
-        // Asked each time: an operator may raise it for a process that runs.
-        let limit = try Errno.check(martlet_descriptor_limit())
-        guard Double(descriptor.raw) < Double(limit) * (1 - spared) else { return nil }
+        if let refusesFrom, Descriptors.supplyByPresentLimit >= refusesFrom { return nil }
         return AcceptedSocket(descriptor, from: address)
     }
 

@@ -39,6 +39,7 @@ public final class LinuxFile: File {
             throw error
         }
         device = UInt64(facts.st_dev)
+        Descriptors.noteOpened()
     }
 
     deinit { if !uses.isEnded { closeDescriptor() } }
@@ -80,7 +81,7 @@ public final class LinuxFile: File {
         for range in unchecked.withLock({ $0.ranges }) {
             martlet_forget_pages(raw, range.lowerBound, Int64(range.count))
         }
-        _ = Glibc.close(raw)
+        Descriptors.close(raw)
     }
 
     // MARK: Reading

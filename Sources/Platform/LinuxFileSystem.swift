@@ -100,4 +100,6 @@ public final class LinuxFileSystem: FileSystem {
     }
 
     public func makeFlusher(for directory: String) -> any Flusher { LinuxFlusher(for: directory) }
+
+    public var descriptorSupply: DescriptorSupply { Descriptors.supply }
 }

@@ -9,6 +9,7 @@ public struct OwnedDescriptor: ~Copyable, Sendable {
     public init(adopting raw: Int32) {
         precondition(raw >= 0, "an open descriptor")
         self.raw = raw
+        Descriptors.noteOpened()
     }
 
     /// Takes over the descriptor that a wrapped call answered with, or throws its error.
@@ -20,8 +21,8 @@ public struct OwnedDescriptor: ~Copyable, Sendable {
     public consuming func close() throws(Errno) {
         let raw = self.raw
         discard self  // or deinit would close a number the kernel may have given away again
-        guard Glibc.close(raw) == 0 else { throw Errno(errno) }
+        guard Descriptors.close(raw) == 0 else { throw Errno(errno) }
     }
 
-    deinit { _ = Glibc.close(raw) }
+    deinit { Descriptors.close(raw) }
 }

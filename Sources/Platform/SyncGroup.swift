@@ -55,10 +55,11 @@ final class SyncGroup: Sendable {
             let ofFiles = request.files.lazy.compactMap { file in
                 filePlaces[ObjectIdentifier(file)].flatMap { outcome.files[$0] }
             }
-            return ofFiles.first
-                ?? request.paths.lazy.compactMap { path in
-                    pathPlaces[path].flatMap { outcome.paths[$0] }
-                }.first
+            let ofPaths = request.paths.lazy.compactMap { path in
+                pathPlaces[path].flatMap { outcome.paths[$0] }
+            }
+            // A log that was deleted meanwhile must not hide a write that was lost.
+            return ofFiles.first ?? ofPaths.first { $0.kind != .notFound } ?? ofPaths.first
         }
     }
 
@@ -78,9 +79,19 @@ final class SyncGroup: Sendable {
             }
             return covered(ours, by: answer)
         }
-        // A name does not tell its device, but it lies beside some file.
-        let isAllHere = files.allSatisfy { ($0 as? LinuxFile)?.device == root.device }
-        return (ofFiles, paths.map { isAllHere ? failure(in: answer) : Self.failure(of: $0) })
+        let ofPaths = paths.map { path in
+            Self.isElsewhere(path, than: root.device) ? Self.failure(of: path) : failure(in: answer)
+        }
+        return (ofFiles, ofPaths)
+    }
+
+    /// What is gone is nowhere.
+    private static func isElsewhere(_ path: SyncPath, than device: UInt64) -> Bool {
+        var facts = stat()
+        switch path {
+        case .file(let name), .directory(let name):
+            return unsafe stat(name, &facts) == 0 && UInt64(facts.st_dev) != device
+        }
     }
 
     /// Side by side: each takes the disk several round trips, and together they share commits of the journal and

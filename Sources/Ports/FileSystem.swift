@@ -100,6 +100,8 @@ public protocol FileSystem: AnyObject, Sendable {
     func volume(of path: String) throws(FileError) -> UInt64
     /// A flusher of its own for files below `directory`.
     func makeFlusher(for directory: String) -> any Flusher
+    /// Of the whole process. Does not block. Other worlds have no limit.
+    var descriptorSupply: DescriptorSupply { get }
 }
 
 /// Held while a process uses a log directory.
@@ -135,6 +137,8 @@ public protocol File: AnyObject, Sendable {
 }
 
 extension FileSystem {
+    public var descriptorSupply: DescriptorSupply { .ample }
+
     /// Blocks until it is durable.
     public func sync(_ path: SyncPath) throws(FileError) {
         switch path {

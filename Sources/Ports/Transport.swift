@@ -166,15 +166,14 @@ public struct SocketOptions: Sendable {
     public var silenceLimit: Duration?
     /// Limit of an outgoing attempt, with the handshake of an encrypted stream; an accepted one has as long for that.
     public var connectTimeout: Duration
-    /// The share of the process's descriptors, 0 to 1, that a listener leaves to files and to other connections: it
-    /// closes at once what would take of them.
-    public var descriptorsSpared: Double
+    /// From when on a listener closes new connections at once; nil: it takes descriptors to the last.
+    public var refusesFrom: DescriptorSupply?
 
     public init(
         framing: Framing, tls: (any TLSContext)? = nil, sendBufferBytes: Int = 0,
         receiveBufferBytes: Int = 0, backlog: Int = 128, idleLimit: Duration? = nil,
         silenceLimit: Duration? = nil, connectTimeout: Duration = .seconds(10),
-        descriptorsSpared: Double = 0
+        refusesFrom: DescriptorSupply? = nil
     ) {
         self.framing = framing
         self.tls = tls
@@ -184,7 +183,7 @@ public struct SocketOptions: Sendable {
         self.idleLimit = idleLimit
         self.silenceLimit = silenceLimit
         self.connectTimeout = connectTimeout
-        self.descriptorsSpared = descriptorsSpared
+        self.refusesFrom = refusesFrom
     }
 }
 

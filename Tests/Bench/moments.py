@@ -30,7 +30,7 @@ def idle(table, runs):
     with many_descriptors() as hard:
         for count, most in ((100, "<= 30"), (10_000, "<= 150")):
             # A node leaves an eighth of its descriptors to others than clients.
-            if count + 100 > hard * 7 / 8:
+            if count + 200 > hard * 7 / 8:
                 raise AssertionError(f"{count} connections need more open files than {hard}")
             with Cluster(1) as cluster:
                 cluster.start()

@@ -38,7 +38,7 @@ struct CutReplicaTests {
         fetcher.sessionID = 7
         let told = { fetcher.nextRequest().topics.flatMap(\.partitions).map(\.logStartOffset) }
         #expect(told() == [0])
-        replica.shard.removeOldSegments()
+        replica.shard.begin(.retention)
         replica.loop.run(.milliseconds(1))
         let start = replica.partition.log.logStartOffset
         #expect(start > 0 && told() == [start.rawValue])

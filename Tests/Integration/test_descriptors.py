@@ -1,4 +1,4 @@
-"""A node that may open few files: one for each log is enough, and connections do not take what logs need."""
+"""A node that may open few files: neither logs nor connections use them up."""
 
 import contextlib
 import os
@@ -6,99 +6,137 @@ import socket
 import time
 import unittest
 
-from confluent_kafka import Producer
+from confluent_kafka import Consumer, Producer, TopicPartition
 
 from checker import read_all
 from cluster import Cluster, many_descriptors
 
 PARTITIONS = 300
-DESCRIPTORS = PARTITIONS + 150
+# One for each log, and some more.
+ENOUGH = 500
+TOO_FEW = 250
+DAY = 86_400_000
 
 
 class Descriptors(unittest.TestCase):
-    def start(self, descriptors=DESCRIPTORS, **properties):
-        self.cluster = Cluster(1, **properties)
+    def start(self, descriptors, nodes=1, **properties):
+        self.cluster = Cluster(nodes, **properties)
         self.addCleanup(self.cluster.stop)
         self.node = self.cluster.nodes[1]
-        self.limit(descriptors)
+        for node in self.cluster.nodes.values():
+            node.prefix = ["prlimit", f"--nofile={descriptors}"]
         self.cluster.start()
-        self.cluster.create_topic("many", PARTITIONS, 1)
+        self.cluster.create_topic("many", PARTITIONS, nodes)
         self.producer = Producer({
-            "bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "message.timeout.ms": 30_000,
-            "log_level": 0})
+            "bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "message.timeout.ms": 90_000,
+            "batch.num.messages": 1, "log_level": 0})
         self.addCleanup(delattr, self, "producer")
-        self.write(b"first")
 
-    def limit(self, descriptors):
-        self.node.prefix = ["prlimit", f"--nofile={descriptors}"]
+    def send(self, records):
+        """All are acknowledged, and no node has an error to tell."""
+        outcomes = []
+        for record in records:
+            self.producer.produce("many", **record, on_delivery=lambda error, _: outcomes.append(error))
+        self.assertEqual(self.producer.flush(120), 0)
+        self.assertEqual(set(outcomes), {None}, self.node.tail())
+        self.assert_no_errors()
 
     def write(self, value):
-        """One record to each partition."""
-        producer = self.producer
-        outcomes = []
-        for partition in range(PARTITIONS):
-            producer.produce("many", value, partition=partition, on_delivery=lambda error, _: outcomes.append(error))
-        producer.flush(60)
-        self.assertEqual(set(outcomes), {None}, self.node.tail())
-        self.assertEqual(len(outcomes), PARTITIONS)
+        self.send({"value": value, "partition": partition} for partition in range(PARTITIONS))
 
-    def has_both(self):
-        for partition in (0, PARTITIONS - 1):
-            found = read_all(self.cluster.bootstrap, "many", partition)
-            self.assertEqual([value for _, value in found], [b"first", b"second"])
+    def lines(self, word):
+        return [line for node in self.cluster.nodes.values() for line in node.tail(100_000).splitlines() if word in line]
 
-    def restart(self):
-        self.node.start()
-        self.node.wait_ready()
+    def assert_no_errors(self):
+        self.assertEqual(self.lines(" ERROR "), [])
 
-    def wait_for_checkpoint(self, offset):
-        deadline = time.monotonic() + 60
-        while self.recovery_points(offset) < PARTITIONS:
-            self.assertTrue(self.node.is_ready() and time.monotonic() < deadline, self.node.tail())
+    def assert_each_has(self, *values):
+        consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "unused",
+                             "enable.auto.commit": False, "log_level": 0})
+        self.addCleanup(consumer.close)
+        consumer.assign([TopicPartition("many", partition, 0) for partition in range(PARTITIONS)])
+        found = [[] for _ in range(PARTITIONS)]
+
+        def has_all():
+            for record in consumer.consume(1000, 0.05):
+                self.assertIsNone(record.error())
+                found[record.partition()].append(record.value())
+            return sum(map(len, found)) >= PARTITIONS * len(values)
+
+        self.wait_for(has_all)
+        self.assertEqual(found, [list(values)] * PARTITIONS)
+        self.assert_no_errors()
+
+    def wait_for(self, condition):
+        deadline = time.monotonic() + 90
+        while not condition():
+            self.assertLess(time.monotonic(), deadline, self.node.tail())
+            self.assert_no_errors()
             time.sleep(0.05)
 
-    def recovery_points(self, offset):
-        """How many logs the checkpoint file knows to be synced up to there."""
+    def has_checkpoint(self, offset):
+        """Whether the checkpoint file knows all logs to be synced up to there."""
         path = os.path.join(self.node.properties["log.dirs"], "recovery-point-offset-checkpoint")
         if not os.path.exists(path):
-            return 0
+            return False
         with open(path) as file:
-            return sum(line.split()[::2] == ["many", str(offset)] for line in file)
+            return sum(line.split()[::2] == ["many", str(offset)] for line in file) == PARTITIONS
 
-    def test_it_comes_back_after_a_kill(self):
-        self.start()
-        self.node.kill()
-        self.restart()
-        self.write(b"second")
-        self.has_both()
+    def comes_back_from_a_kill_and_a_stop(self):
+        for value, end in ((b"first", self.node.kill), (b"second", self.node.terminate)):
+            self.write(value)
+            end()
+            self.node.start()
+            self.node.wait_ready(90)
+        self.assert_each_has(b"first", b"second")
 
-    def test_it_comes_back_after_an_orderly_stop(self):
-        # Hundreds of logs are closed together, each with its indexes.
-        self.start(descriptors=2_000)
-        self.assertEqual(self.node.terminate(), 0)
-        self.limit(DESCRIPTORS)
-        self.restart()
-        self.write(b"second")
-        self.has_both()
+    def test_one_for_each_log_is_enough(self):
+        self.start(ENOUGH, log_flush_before_ack="false", log_flush_offset_checkpoint_interval_ms=1000)
+        self.write(b"first")
+        self.wait_for(lambda: self.has_checkpoint(1))
+        self.assertEqual(self.lines("descriptorsSpent"), [])
 
-    def test_logs_that_were_never_synced_get_their_checkpoint(self):
-        self.start(log_flush_before_ack="false", log_flush_offset_checkpoint_interval_ms=1000)
-        self.wait_for_checkpoint(1)
+    def test_it_has_more_logs_than_descriptors(self):
+        self.start(TOO_FEW)
+        self.comes_back_from_a_kill_and_a_stop()
+
+    def test_it_has_more_logs_that_wait_for_a_sync(self):
+        self.start(TOO_FEW, log_flush_before_ack="false")
+        self.comes_back_from_a_kill_and_a_stop()
+        self.assertTrue(self.lines("descriptorsSpent"))
+
+    def test_followers_have_more_logs_than_descriptors(self):
+        self.start(TOO_FEW, nodes=3)
+        self.write(b"first")
         self.write(b"second")
-        self.has_both()
+        self.assert_each_has(b"first", b"second")
+
+    def test_a_producer_has_a_segment_made_for_each_record(self):
+        self.start(TOO_FEW)
+        values = [b"%d" % number for number in range(2 * TOO_FEW)]
+        self.send({"value": value, "partition": 0, "timestamp": 8 * DAY * (int(value) + 1)} for value in values)
+        names = os.listdir(os.path.join(self.node.properties["log.dirs"], "many-0"))
+        self.assertEqual(sum(name.endswith(".log") for name in names), len(values))
+        self.assertEqual([value for _, value in read_all(self.cluster.bootstrap, "many", 0)], values)
+        self.assert_no_errors()
+
+    def test_all_logs_expire_at_once(self):
+        self.start(ENOUGH, log_retention_check_interval_ms=2000)
+        self.send({"value": b"old", "partition": partition, "timestamp": DAY} for partition in range(PARTITIONS))
+        self.wait_for(lambda: len(self.lines("segmentsDeleted")) == PARTITIONS)
+        self.write(b"new")
 
     def test_a_flood_of_connections_harms_no_log_and_no_client_that_is_there(self):
-        # Logs that rest let go of their files, and want them back during the flood.
-        self.start(descriptors=8 * DESCRIPTORS, log_flush_offset_checkpoint_interval_ms=1000)
+        self.start(ENOUGH, log_flush_offset_checkpoint_interval_ms=1000)
+        self.write(b"first")
         with many_descriptors(), contextlib.ExitStack() as flood:
-            for _ in range(8 * DESCRIPTORS):
-                last = flood.enter_context(socket.create_connection(("127.0.0.1", self.node.port), timeout=30))
-            self.assertEqual(last.recv(1), b"")
-            self.wait_for_checkpoint(1)
+            for _ in range(2 * ENOUGH):
+                flood.enter_context(socket.create_connection(("127.0.0.1", self.node.port), timeout=30))
+            self.wait_for(lambda: self.lines("networkTrouble"))
+            self.wait_for(lambda: self.has_checkpoint(1))
             self.write(b"second")
-            self.wait_for_checkpoint(2)
-        self.has_both()
-        self.assertIn("raise the process's limit", self.node.tail(1000))
+            self.wait_for(self.node.is_ready)
+        self.assert_each_has(b"first", b"second")
 
 
 if __name__ == "__main__":

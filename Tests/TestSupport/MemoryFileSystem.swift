@@ -69,6 +69,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
     /// Counts down with each change of names or bytes and each sync; at zero all of them fail: the process is
     /// about to die there.
     public var stepsUntilDeath = Int.max
+    public var descriptorSupply = DescriptorSupply.ample
     /// Fails single operations, as in `rename` or `sync`, by the path that they are about.
     public var fault: (_ operation: String, _ path: String) -> FileError.Kind? = { _, _ in nil }
     /// Whether directories have no room for another name.

@@ -74,6 +74,8 @@ extension ReplicaFetcher {
             refused(data.errorCode, member.partition)
             return
         }
+        let isIdle = data.records?.isEmpty != false && data.divergingEpoch.endOffset < 0
+        guard isIdle || shard.descriptors.mayOpenFiles() else { return delay(key) }
         do throws(LogError) {
             if data.divergingEpoch.endOffset >= 0 {
                 try member.partition.truncate(

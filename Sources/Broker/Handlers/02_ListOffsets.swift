@@ -124,6 +124,11 @@ enum ListOffsetsHandler {
             answer.error = refusal.error
             return answer
         }
+        let readsFiles = question.timestamp >= 0 || question.timestamp == Position.maxTimestamp
+        guard !readsFiles || shard.descriptors.mayOpenFiles() else {
+            answer.error = .kafkaStorageError
+            return answer
+        }
         do throws(LogError) {
             try look(in: partition, question, &answer)
         } catch {

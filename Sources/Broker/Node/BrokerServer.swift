@@ -265,8 +265,8 @@ public final class BrokerServer: Sendable {
             receiveBufferBytes: settings.int("socket.receive.buffer.bytes"),
             backlog: settings.int("socket.listen.backlog.size"),
             idleLimit: node.configuration.connectionsMaxIdle,
-            descriptorsSpared: node.configuration.limitsConnections(to: context)
-                ? SparedDescriptors.byClients : SparedDescriptors.byAll)
+            refusesFrom: node.configuration.limitsConnections(to: context)
+                ? .noneForClients : .noneForConnections)
         return try node.world.transport.listen(
             host: endpoint.host, port: endpoint.port, options: options,
             loops: node.world.dataLoops

@@ -26,7 +26,7 @@ final class MetricsServer {
         try transport.listen(
             host: host, port: port,
             options: SocketOptions(
-                framing: .none, idleLimit: idleLimit, descriptorsSpared: SparedDescriptors.byAll),
+                framing: .none, idleLimit: idleLimit, refusesFrom: .noneForConnections),
             loops: [loop]
         ) { _ in MetricsConnection(source) }
     }

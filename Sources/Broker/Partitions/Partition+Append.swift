@@ -29,6 +29,9 @@ extension Partition {
         guard !directory.isFull else {
             return .refused(.failure(.kafkaStorageError, directory.noSpace.description))
         }
+        guard part.isCoordinators || shard.descriptors.mayOpenFiles() else {
+            return .refused(.failure(.kafkaStorageError, "the broker has too many files open"))
+        }
         // The producer asks again.
         guard !isHeld else { return .refused(.failure(.notLeaderOrFollower)) }
         if acknowledgement == .all, !leader.hasEnoughInSync {

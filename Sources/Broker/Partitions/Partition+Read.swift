@@ -130,6 +130,9 @@ extension Partition {
             return .failure(hole.isLeft ? .corruptMessage : .kafkaStorageError)
         }
         let end = min(answer.readableEnd, hole?.from ?? answer.readableEnd)
+        guard target.fetchOffset >= end || shard.descriptors.mayOpenFiles() else {
+            return .failure(.kafkaStorageError)
+        }
         do throws(LogError) {
             let slice = try log.read(
                 from: target.fetchOffset, upTo: end, maxBytes: min(limit, target.maxBytes),

@@ -36,7 +36,9 @@ extension Shard {
         var (left, failed) = (partitions, failed)
         var closed: [Closed] = []
         let count = max(1, Self.closedTogetherMax / node.world.dataLoops.count)
-        while closed.count < count, let partition = left.popFirst() {
+        while closed.count < count, closed.isEmpty || !descriptors.isUrgent,
+            let partition = left.popFirst()
+        {
             do throws(LogError) {
                 guard let ticket = try partition.log.beginClosing() else { continue }
                 closed.append((partition, ticket))

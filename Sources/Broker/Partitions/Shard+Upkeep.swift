@@ -44,25 +44,55 @@ extension Shard {
         }
     }
 
-    /// Removes what retention no longer keeps, and what lies below the start of the log.
-    func removeOldSegments() { goRound(partitionsInOrder[...], removeOldSegments(of:)) }
+    /// What is done to all logs, a few in each turn.
+    enum Round {
+        /// Removes what retention no longer keeps, and what lies below the start of the log.
+        case retention
+        /// Makes everything durable that a recovery would have to check.
+        case checkpoints
+    }
 
-    /// Makes everything of every log durable that a recovery would have to check.
-    func checkpointLogs() { goRound(partitionsInOrder[...], groupCommit.checkpoint) }
+    /// Begins a round, unless one of its kind is under way.
+    func begin(_ round: Round) {
+        if rounds.insert(round).inserted { goOn(round, with: partitionsInOrder[...]) }
+    }
 
-    /// How long a round over all partitions may keep the loop at a time.
+    /// How long a round may keep the loop at a time, and how long it waits where it cannot go on.
     private static let upkeepTurnMax = Duration.milliseconds(2)
+    /// Each may open three files before it gives any back.
+    private static let checkpointsMaxWhenScarce = 4
 
-    private func goRound(_ waiting: ArraySlice<Partition>, _ visit: @escaping (Partition) -> Void) {
+    private func goOn(_ round: Round, with waiting: ArraySlice<Partition>) {
         var waiting = waiting
         let began = loop.clock
-        while let partition = waiting.popFirst(), !isClosed {
-            if partitions[partition.key] === partition { visit(partition) }
-            if loop.clock - began > Self.upkeepTurnMax { break }
+        while let partition = waiting.first, !isClosed {
+            guard loop.clock - began <= Self.upkeepTurnMax else {
+                let bound = LoopBound((self, waiting), on: loop)
+                return bound.post { shard, waiting in shard.goOn(round, with: waiting) }
+            }
+            guard partitions[partition.key] !== partition || visit(partition, in: round) else {
+                loop.arm(at: loop.clock + Self.upkeepTurnMax) { [waiting] in
+                    self.goOn(round, with: waiting)
+                }
+                return
+            }
+            waiting.removeFirst()
         }
-        guard !waiting.isEmpty else { return }
-        let bound = LoopBound((self, waiting, visit), on: loop)
-        bound.post { shard, waiting, visit in shard.goRound(waiting, visit) }
+        rounds.remove(round)
+    }
+
+    /// False if it has to wait for descriptors.
+    private func visit(_ partition: Partition, in round: Round) -> Bool {
+        switch round {
+        case .retention:
+            guard descriptors.mayOpenFiles() else { return false }
+            removeOldSegments(of: partition)
+        case .checkpoints:
+            let isMany = groupCommit.checkpointCount >= Self.checkpointsMaxWhenScarce
+            if isMany, descriptors.isUrgent { return false }
+            groupCommit.checkpoint(partition)
+        }
+        return true
     }
 
     func removeOldSegments(of partition: Partition) {

@@ -83,6 +83,9 @@ final class Shard {
     private(set) lazy var sharePersister = SharePersister(self)
     /// What members of share groups have of the partitions that are led here.
     private(set) lazy var shares = ShardShares(self)
+    private(set) lazy var descriptors = DescriptorRelief(self)
+    /// Those that are under way.
+    var rounds: Set<Round> = []
     /// Producers of which a batch was refused for a moment.
     var passingRefusals = PassingRefusals()
     /// Answers that wait for topics to be known here.

@@ -91,6 +91,10 @@ extension SharedPartition {
                 }
                 return records
             }
+            guard partition.shard.descriptors.mayOpenFiles() else {
+                if claim.count == 0 { answer.error = .kafkaStorageError }
+                return records
+            }
             let bound = min(end, hole?.from ?? end)
             let slice = try partition.log.read(
                 from: claim.position, upTo: bound, maxBytes: max(run.room, 1), minOneBatch: true)

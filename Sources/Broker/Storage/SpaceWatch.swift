@@ -23,7 +23,7 @@ final class SpaceWatch {
         let full = directories.map(\.handle).filter { $0.isFull && !$0.isOffline }
         gauge.set(Int64(full.count))
         guard !full.isEmpty else { return }
-        for shard in shards { shard.post { $0.removeOldSegments() } }
+        for shard in shards { shard.post { $0.begin(.retention) } }
         for handle in full { measure(handle) }
     }
 

@@ -43,7 +43,10 @@ final class Upkeep {
         repeatEvery(configuration.highWatermarkCheckpointInterval) { $0.checkpoint(.highWatermark) }
         repeatEvery(configuration.recoveryPointInterval) { $0.checkpointRecovery() }
         repeatEvery(configuration.logStartCheckpointInterval) { $0.checkpoint(.logStart) }
-        repeatEvery(Self.stallCheckInterval) { $0.checkStalls() }
+        repeatEvery(Self.stallCheckInterval) { upkeep in
+            upkeep.checkStalls()
+            upkeep.checkDescriptors()
+        }
         repeatEvery(SpaceWatch.interval) { $0.space.look() }
         let lag = configuration.replicaLagTimeMax
         repeatEvery(lag / 2) { upkeep in
@@ -51,7 +54,7 @@ final class Upkeep {
         }
         let settings = configuration.settings
         repeatEvery(settings.duration("log.retention.check.interval.ms")) { upkeep in
-            for shard in upkeep.shards { shard.post { $0.removeOldSegments() } }
+            for shard in upkeep.shards { shard.post { $0.begin(.retention) } }
         }
         repeatEvery(settings.duration("producer.id.expiration.check.interval.ms")) { upkeep in
             for shard in upkeep.shards { shard.post { $0.removeExpiredProducers() } }
@@ -189,9 +192,15 @@ final class Upkeep {
     /// First makes everything durable that a restart would otherwise have to check, then says so.
     private func checkpointRecovery() {
         let me = LoopBound(self, on: loop)
-        for shard in shards { shard.post { $0.checkpointLogs() } }
+        for shard in shards { shard.post { $0.begin(.checkpoints) } }
         // The syncs take their time; what they reached is written with the next round at the latest.
         loop.arm(at: loop.now + .seconds(2)) { me.take().checkpoint(.recoveryPoint) }
+    }
+
+    /// Not all who open files ask before.
+    private func checkDescriptors() {
+        guard node.world.fileSystem.descriptorSupply > .ample else { return }
+        shards[0].post { $0.descriptors.beginRoundsIfDue() }
     }
 
     // MARK: Stalls

@@ -27,10 +27,10 @@ extension PartitionLog {
         }
         guard hasUnsaved else {
             // Nobody has written since the last checkpoint: descriptors are for logs in use.
-            releaseFiles(of: segments[...])
+            releaseFiles()
             return nil
         }
-        releaseFiles(of: segments.dropLast())
+        for segment in segments.dropLast() { segment.release() }
         for file in try active.writeForCheckpoint() {
             flushing.noteForCheckpoint(file)
             flushing.directoryChanges += 1
@@ -112,9 +112,10 @@ extension PartitionLog {
         return try prepareCheckpoint()
     }
 
-    /// Lets go of descriptors; whoever reads or writes next opens the files again.
-    func releaseFiles(of segments: ArraySlice<Segment>) {
-        for segment in segments { segment.release() }
+    /// Lets go of all descriptors but those that wait for a sync; whoever reads or writes next opens the files again.
+    public func releaseFiles() {
+        for segment in segments.dropLast() { segment.release() }
+        if hasUnsynced { active.releaseIndexes() } else { active.release() }
     }
 
     private var areEpochsSaved: Bool { flushing.epochsSaved == flushing.epochsChanged }

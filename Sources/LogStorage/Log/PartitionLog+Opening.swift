@@ -43,9 +43,9 @@ extension PartitionLog {
         if topicID != nil { try log.materialize() }
         // The next start may not believe in the gaps, but it looks at nothing below the recovery point.
         if log.opening.hasGaps { try log.flush() }
-        // Thousands are opened at a start: each keeps one descriptor, and those that wait for a sync.
-        log.releaseFiles(of: log.segments.dropLast())
-        log.active.releaseIndexes()
+        // Thousands are opened at a start, and after a kill each keeps a descriptor until it is synced.
+        if fileSystem.descriptorSupply > .ample { try log.flush() }
+        log.releaseFiles()
         return log
     }
 

@@ -119,6 +119,7 @@ extension PartitionLog {
                 noteEpoch(of: header)
                 scanner.skip(header)
             }
+            if segment !== active { segment.release() }
         }
     }
 

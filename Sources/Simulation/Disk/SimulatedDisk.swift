@@ -1,6 +1,6 @@
 internal import Bytes
 public import Model
-internal import Ports
+public import Ports
 
 /// The disk of one host. It outlives the processes that use it, and tells what a power loss leaves.
 ///
@@ -42,6 +42,8 @@ public final class SimulatedDisk: @unchecked Sendable {
     public var deadDirectories: Set<String> = [] { didSet { noteFault() } }
     /// Small files cannot be replaced.
     public var replacementFault: ReplacementFault? { didSet { noteFault() } }
+    /// What its node is told. Files open all the same.
+    public var descriptorSupply = DescriptorSupply.ample
     /// One of the threads that sync and write for a process hangs, by its number.
     private var hanging: (thread: Int, until: Instant) = (0, .zero)
     /// Syncs are said to have succeeded, and nothing is durable.
@@ -73,6 +75,7 @@ public final class SimulatedDisk: @unchecked Sendable {
         failingDirectories = []
         deadDirectories = []
         replacementFault = nil
+        descriptorSupply = .ample
         hanging.until = min(hanging.until, time.now)
         liesAboutSyncs = false
     }

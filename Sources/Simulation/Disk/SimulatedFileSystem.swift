@@ -134,6 +134,8 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
         FileError(.failed, operation: operation, path: path, reason: "Input/output error")
     }
 
+    public var descriptorSupply: DescriptorSupply { disk.descriptorSupply }
+
     public func lock(_ directory: String) throws(FileError) -> any DirectoryLock {
         try check("flock", directory)
         guard disk.lock(directory, for: process) else {

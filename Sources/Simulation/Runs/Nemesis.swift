@@ -1,4 +1,5 @@
 internal import Model
+internal import Ports
 
 /// Draws faults from the seed, within the bounds in which Martlet promises to lose nothing.
 ///
@@ -33,6 +34,7 @@ final class Nemesis {
     /// Partitions with a promise.
     let precious: [TopicPartition]
 
+    private let lacksDescriptors: Bool
     /// Nil in most worlds.
     var bookTrouble: BookTrouble?
     /// Voters crash as soon as they have voted, up to then.
@@ -53,6 +55,7 @@ final class Nemesis {
         self.cluster = cluster
         self.precious = precious
         self.fragile = fragile
+        lacksDescriptors = traits.lacksDescriptors
         if traits.troublesBooks { bookTrouble = BookTrouble(seed: cluster.seed) }
         if traits.losesPowerAtCuts {
             cluster.checker.whenLogIsCut { [weak self] in self?.logWasCut(on: $0) }
@@ -72,6 +75,7 @@ final class Nemesis {
     func strike() {
         guard !cluster.time.isHalted else { return }
         faultCount += 1
+        if lacksDescriptors { changeDescriptorSupply(of: drawNode()) }
         let node = drawNode()
         if !fragile.isEmpty, cluster.draw(0...2) == 0 { return flipBit(on: node) }
         if node.directories.count > 1, cluster.draw(0...7) == 0 {
@@ -143,6 +147,14 @@ final class Nemesis {
             fault = "is not to be trusted"
         }
         cluster.timeline.add("disk of node \(node.id.rawValue) \(fault)")
+    }
+
+    /// Whatever the node lets go of, it stays so.
+    private func changeDescriptorSupply(of node: SimulatedNode) {
+        let stages: [DescriptorSupply] = [.ample, .low, .noneForConnections, .spent]
+        let supply = stages[cluster.draw(0...stages.count - 1)]
+        node.disk.descriptorSupply = supply
+        cluster.timeline.add("descriptors of node \(node.id.rawValue): \(supply)")
     }
 
     /// One of the directories fails; not that of the metadata, without which there is no node. In half of all cases

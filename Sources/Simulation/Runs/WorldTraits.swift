@@ -25,12 +25,15 @@ struct WorldTraits {
     private(set) var troublesBooks = false
     /// Faults come just while ISRs change, or how large they must be.
     let troublesISRs: Bool
+    /// Nodes are short of descriptors now and then.
+    let lacksDescriptors: Bool
 
     /// Of each record of the topics with a promise: records that lie in several sectors can be torn within.
     private(set) var paddingBytes = 0
 
     init(of seed: UInt64) {
         troublesISRs = seed % 4 == 3
+        lacksDescriptors = seed % 16 == 10
         guard seed.isMultiple(of: 3) else {
             changesVoters = seed % 4 == 1
             return
@@ -74,6 +77,7 @@ struct WorldTraits {
             (retains, "retention"), (empties, "empty logs"), (readsNearby, "near replicas"),
             (losesPowerAtCuts, "power fails at cuts"), (troublesBooks, "books fail"),
             (troublesISRs, "ISRs are struck"), (paddingBytes > 0, "large records"),
+            (lacksDescriptors, "few descriptors"),
         ]
         return words.filter(\.0).map { ", \($0.1)" }.joined()
     }

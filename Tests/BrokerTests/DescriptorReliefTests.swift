@@ -1,0 +1,88 @@
+import Bytes
+import LogStorage
+import Model
+import Ports
+import TestSupport
+import Testing
+
+@testable import Broker
+
+@Suite("Descriptors that are scarce")
+struct DescriptorReliefTests {
+    private let replica: VirtualReplica
+    private var log: PartitionLog { replica.partition.log }
+
+    init() throws { replica = try VirtualReplica(1, ["log.flush.before.ack=false"]) }
+
+    private func produce() throws -> ErrorCode {
+        let part = ProducePart(
+            index: 0, key: replica.partition.key, records: try VirtualReplica.batch(of: 1, from: 0))
+        switch replica.partition.append(part, acknowledgement: .leader, version: 9) {
+        case .appended(let outcome, _), .refused(let outcome): return outcome.error
+        case .isLarge: return .unknownServerError
+        }
+    }
+
+    private func fetch(from offset: Offset) -> FetchAnswer {
+        let target = FetchTarget(
+            key: FetchKey(topic: .name("orders"), partition: 0), fetchOffset: offset,
+            maxBytes: 1000, currentLeaderEpoch: .none, lastFetchedEpoch: .none)
+        return replica.partition.read(
+            target, for: .consumer(readCommitted: false, at: nil), limit: 1000,
+            takesOversized: true, isArrival: true)
+    }
+
+    @Test(arguments: [
+        (0, DescriptorSupply.ample), (16_249, .ample), (16_250, .low), (17_500, .noneForClients),
+        (18_125, .noneForConnections), (18_750, .spent), (30_000, .spent),
+    ])
+    func `come in stages`(inUse: Int, supply: DescriptorSupply) {
+        #expect(DescriptorSupply(inUse: inUse, limit: 20_000) == supply)
+    }
+
+    @Test func `bring the checkpoint forward, once a second`() throws {
+        #expect(try produce() == .none)
+        replica.loop.run(.milliseconds(10))
+        #expect(log.recoveryPoint == 1)
+        replica.disk.descriptorSupply = .low
+        for expected: Offset in [3, 3] {
+            #expect(try produce() == .none)
+            replica.loop.run(.milliseconds(600))
+            #expect(log.recoveryPoint == expected)
+        }
+        #expect(try produce() == .none)
+        replica.loop.run(.milliseconds(10))
+        #expect(log.recoveryPoint == 5)
+    }
+
+    @Test func `have clients come back while they are spent, but not who waits at the end`() throws
+    {
+        replica.disk.descriptorSupply = .spent
+        #expect(try produce() == .kafkaStorageError)
+        #expect([0, 1].map { fetch(from: $0).error } == [.kafkaStorageError, .none])
+        replica.loop.run(.seconds(1))
+        replica.disk.descriptorSupply = .noneForConnections
+        #expect(try produce() == .none)
+        #expect(!fetch(from: 0).records.isEmpty)
+    }
+
+    @Test func `have retention wait while they are spent`() throws {
+        try log.roll(now: 0)
+        try log.advanceLogStart(to: 1)
+        let path = "/data/orders-0/00000000000000000000.log"
+        replica.disk.descriptorSupply = .spent
+        replica.shard.begin(.retention)
+        replica.loop.run(.seconds(1))
+        #expect(replica.disk.exists(path))
+        replica.disk.descriptorSupply = .low
+        replica.loop.run(.seconds(1))
+        #expect(!replica.disk.exists(path))
+    }
+
+    @Test func `are not taken from a file that waits for its sync`() throws {
+        #expect(try produce() == .none)
+        log.releaseFiles()
+        let ticket = try #require(log.prepareFlush())
+        #expect(ticket.files.map(\.path) == ["/data/orders-0/00000000000000000000.log"])
+    }
+}
