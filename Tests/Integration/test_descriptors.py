@@ -1,15 +1,17 @@
 """A node that may open few files: neither logs nor connections use them up."""
 
 import contextlib
+import json
 import os
 import socket
+import tempfile
 import time
 import unittest
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from checker import read_all
-from cluster import Cluster, many_descriptors
+from cluster import Cluster, many_descriptors, run
 
 PARTITIONS = 300
 # One for each log, and some more.
@@ -82,12 +84,15 @@ class Descriptors(unittest.TestCase):
         with open(path) as file:
             return sum(line.split()[::2] == ["many", str(offset)] for line in file) == PARTITIONS
 
+    def start_again(self):
+        self.node.start()
+        self.node.wait_ready(90)
+
     def comes_back_from_a_kill_and_a_stop(self):
         for value, end in ((b"first", self.node.kill), (b"second", self.node.terminate)):
             self.write(value)
             end()
-            self.node.start()
-            self.node.wait_ready(90)
+            self.start_again()
         self.assert_each_has(b"first", b"second")
 
     def test_one_for_each_log_is_enough(self):
@@ -103,7 +108,6 @@ class Descriptors(unittest.TestCase):
     def test_it_has_more_logs_that_wait_for_a_sync(self):
         self.start(TOO_FEW, log_flush_before_ack="false")
         self.comes_back_from_a_kill_and_a_stop()
-        self.assertTrue(self.lines("descriptorsSpent"))
 
     def test_followers_have_more_logs_than_descriptors(self):
         self.start(TOO_FEW, nodes=3)
@@ -111,12 +115,37 @@ class Descriptors(unittest.TestCase):
         self.write(b"second")
         self.assert_each_has(b"first", b"second")
 
-    def test_a_producer_has_a_segment_made_for_each_record(self):
-        self.start(TOO_FEW)
+    def write_segments(self):
+        """More than there are descriptors: records that lie more than a week apart get one each."""
         values = [b"%d" % number for number in range(2 * TOO_FEW)]
         self.send({"value": value, "partition": 0, "timestamp": 8 * DAY * (int(value) + 1)} for value in values)
+        return values
+
+    def test_a_log_of_many_segments_moves(self):
+        with tempfile.TemporaryDirectory() as top:
+            directories = [os.path.join(top, name) for name in "ab"]
+            self.start(TOO_FEW, log_dirs=",".join(directories))
+            values = self.write_segments()
+            target = next(path for path in directories if not os.path.exists(os.path.join(path, "many-0")))
+            plan = os.path.join(top, "plan.json")
+            with open(plan, "w") as file:
+                json.dump({"version": 1, "partitions": [
+                    {"topic": "many", "partition": 0, "replicas": [1], "log_dirs": [target]}]}, file)
+            run("reassign-partitions", "--bootstrap-server", self.cluster.bootstrap, "--execute",
+                "--reassignment-json-file", plan)
+            self.wait_for(lambda: os.path.exists(os.path.join(target, "many-0")))
+            self.assertEqual([value for _, value in read_all(self.cluster.bootstrap, "many", 0)], values)
+            self.assert_no_errors()
+            self.node.kill()
+
+    def test_a_producer_has_a_segment_made_for_each_record(self):
+        self.start(TOO_FEW)
+        values = self.write_segments()
         names = os.listdir(os.path.join(self.node.properties["log.dirs"], "many-0"))
         self.assertEqual(sum(name.endswith(".log") for name in names), len(values))
+        # Before the checkpoint file knows of them: all are recovered.
+        self.node.kill()
+        self.start_again()
         self.assertEqual([value for _, value in read_all(self.cluster.bootstrap, "many", 0)], values)
         self.assert_no_errors()
 

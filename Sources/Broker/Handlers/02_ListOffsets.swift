@@ -126,7 +126,8 @@ enum ListOffsetsHandler {
         }
         let readsFiles = question.timestamp >= 0 || question.timestamp == Position.maxTimestamp
         guard !readsFiles || shard.descriptors.mayOpenFiles() else {
-            answer.error = .kafkaStorageError
+            // librdkafka asks again after this one, and not after KAFKA_STORAGE_ERROR.
+            answer.error = .leaderNotAvailable
             return answer
         }
         do throws(LogError) {

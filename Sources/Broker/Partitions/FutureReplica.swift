@@ -128,6 +128,11 @@ final class FutureReplica {
         case .success(let bytes):
             attempt { () throws(LogError) in
                 _ = try log.append(replicated: bytes, now: loop.wallTime)
+                if partition.shard.node.world.fileSystem.descriptorSupply > .ample {
+                    // A copy is in no round of checkpoints, and keeps four files for each segment until it has one.
+                    try log.flush()
+                    for each in [log, partition.log] { each.releaseFiles() }
+                }
                 waitsForRepair = false
                 again(after: pause(for: bytes.count))
             }

@@ -19,8 +19,8 @@ final class GroupCommit {
 
     /// By directory.
     private var listed: [DirectoryID: [Partition]] = [:]
-    /// Checkpoints that are with a flusher.
-    private(set) var checkpointCount = 0
+    /// Checkpoints that are with the flusher of each directory.
+    private(set) var checkpointCounts: [DirectoryID: Int] = [:]
     private let loop: any Loop
     private let metrics: ShardMetrics
 
@@ -96,10 +96,10 @@ final class GroupCommit {
             guard let ticket = try partition.log.prepareCheckpoint() else { return }
             let directory = partition.directory
             let bound = LoopBound((self, Asked(partition, ticket), directory), on: loop)
-            checkpointCount += 1
+            checkpointCounts[directory.id, default: 0] += 1
             directory.flusher.sync([ticket], on: loop) { failure in
                 let (commit, asked, directory) = bound.take()
-                commit.checkpointCount -= 1
+                commit.checkpointCounts[directory.id, default: 0] -= 1
                 commit.settle([asked], directory, failure)
             }
         } catch {

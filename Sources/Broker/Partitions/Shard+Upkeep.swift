@@ -88,8 +88,11 @@ extension Shard {
             guard descriptors.mayOpenFiles() else { return false }
             removeOldSegments(of: partition)
         case .checkpoints:
-            let isMany = groupCommit.checkpointCount >= Self.checkpointsMaxWhenScarce
-            if isMany, descriptors.isUrgent { return false }
+            // A disk that hangs is waited for until it is offline.
+            let count = groupCommit.checkpointCounts[partition.directory.id, default: 0]
+            if count >= Self.checkpointsMaxWhenScarce, descriptors.isUrgent, !partition.isOffline {
+                return false
+            }
             groupCommit.checkpoint(partition)
         }
         return true

@@ -22,6 +22,10 @@ extension SharedPartition {
         mind?.logStartMoved(to: log.logStartOffset)
         let end = partition.readableEnd(for: reader)
         guard isAcquirable, let next = mind?.nextOffset else { return answer }
+        guard next >= end || partition.shard.descriptors.mayOpenFiles() else {
+            answer.error = .kafkaStorageError
+            return answer
+        }
         guard !ask.isWeighing else {
             do throws(LogError) {
                 answer.weight = Int(clamping: try log.bytes(from: next, upTo: end))
@@ -89,10 +93,6 @@ extension SharedPartition {
                 if claim.count == 0 {
                     answer.error = hole.isLeft ? .corruptMessage : .kafkaStorageError
                 }
-                return records
-            }
-            guard partition.shard.descriptors.mayOpenFiles() else {
-                if claim.count == 0 { answer.error = .kafkaStorageError }
                 return records
             }
             let bound = min(end, hole?.from ?? end)
@@ -223,6 +223,7 @@ extension Partition {
             // KIP-207: a new leader may know an older end than readers have seen.
             return leader?.isHighWatermarkCurrent == true ? highWatermark : nil
         case .age(let length):
+            guard shard.descriptors.mayOpenFiles() else { return nil }
             do throws(LogError) {
                 let time = shard.loop.wallTime + (.zero - length)
                 let found = try log.lookUp(time)?.offset

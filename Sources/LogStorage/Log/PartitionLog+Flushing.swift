@@ -77,9 +77,23 @@ extension PartitionLog {
     /// Writes and syncs everything here and now. Blocks on the disk.
     public func flush() throws(LogError) {
         try checkOpen()
-        guard let ticket = try prepareCheckpoint() else { return }
+        try complete(try prepareCheckpoint())
+    }
+
+    /// Blocks on the disk.
+    func complete(_ ticket: FlushTicket?) throws(LogError) {
+        guard let ticket else { return }
         try syncing { () throws(FileError) in try ticket.sync(on: fileSystem) }
         flushCompleted(ticket)
+    }
+
+    /// What a start has found unsynced waits for the next commit; or is synced here and now, if descriptors are scarce.
+    func keepForCommit(_ files: [any File], of sealed: Segment) throws(LogError) {
+        guard fileSystem.descriptorSupply > .ample else {
+            return flushing.note(files, upTo: sealed.nextOffset)
+        }
+        try syncing { () throws(FileError) in for file in files { try file.sync() } }
+        sealed.release()
     }
 
     /// Makes the log durable, writes all that lets it be opened without a check, and lets go of its
@@ -87,11 +101,7 @@ extension PartitionLog {
     ///
     /// After a failure the log is closed too, and the directory must not be marked as cleanly shut
     /// down.
-    public func close() throws(LogError) {
-        guard let ticket = try beginClosing() else { return }
-        try syncing { () throws(FileError) in try ticket.sync(on: fileSystem) }
-        flushCompleted(ticket)
-    }
+    public func close() throws(LogError) { try complete(try beginClosing()) }
 
     /// The same but for the sync, so that many logs can have theirs together: the log is closed, and what the ticket
     /// names is still to be synced. Nil if all is durable.

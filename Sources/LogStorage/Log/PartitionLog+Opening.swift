@@ -44,7 +44,7 @@ extension PartitionLog {
         // The next start may not believe in the gaps, but it looks at nothing below the recovery point.
         if log.opening.hasGaps { try log.flush() }
         // Thousands are opened at a start, and after a kill each keeps a descriptor until it is synced.
-        if fileSystem.descriptorSupply > .ample { try log.flush() }
+        if fileSystem.descriptorSupply > .ample { try log.complete(log.prepareFlush()) }
         log.releaseFiles()
         return log
     }
@@ -140,7 +140,10 @@ extension PartitionLog {
             flushing.isCutUnsynced = true
             flushing.directoryChanges += 1
             flushing.parentChanges += 1
-            flushing.note(try segments.recentFiles(above: durableOffset), upTo: logEndOffset)
+            // A killed process has written, not synced, them.
+            for segment in segments.dropLast() where segment.nextOffset > durableOffset {
+                try keepForCommit([try segment.file()], of: segment)
+            }
             // Nor has it synced whose the log is, if it was killed before the first sync.
             if history.recoveryPoint == .zero, case .present(hasMetadata: true) = state {
                 flushing.isTopicIDUnsynced = true
@@ -153,17 +156,5 @@ extension PartitionLog {
         recoveryPoint = durableOffset
         if epochs.truncateEnd(at: logEndOffset) { flushing.epochsChanged += 1 }
         if epochs.truncateStart(at: logStartOffset) { flushing.epochsChanged += 1 }
-    }
-}
-
-extension [Segment] {
-    /// Log files of sealed segments with bytes at or above `offset`: a killed process has written,
-    /// not synced, them.
-    fileprivate func recentFiles(above offset: Offset) throws(LogError) -> [any File] {
-        var files: [any File] = []
-        for segment in dropLast() where segment.nextOffset > offset {
-            files.append(try segment.file())
-        }
-        return files
     }
 }

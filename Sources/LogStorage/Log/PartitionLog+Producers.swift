@@ -192,6 +192,7 @@ extension PartitionLog {
         guard start < logEndOffset else { return }
         for index in segments[segmentIndex(for: start)...].indices where segments[index].size > 0 {
             let segment = segments[index]
+            defer { if segment !== active { segment.release() } }
             let end = index + 1 < segments.count ? segments[index + 1].baseOffset : logEndOffset
             var pending: (header: RecordBatchHeader, marker: EndTransactionMarker?)?
             var scanner = BatchScanner(

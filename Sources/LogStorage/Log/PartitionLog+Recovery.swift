@@ -73,8 +73,7 @@ extension PartitionLog {
         let isGap = segment.nextOffset < next && next > compactedEnd && !history.areGapsBelieved
         guard checked.cutOff == 0, segment.nextOffset <= next, !isGap else { return false }
         if segment.nextOffset < next { opening.hasGaps = true }
-        let files = try segment.seal()
-        flushing.note(files, upTo: segment.nextOffset)
+        try keepForCommit(try segment.seal(), of: segment)
         segment.nextOffset = next
         return true
     }
