@@ -33,7 +33,7 @@ struct WorldTraits {
 
     init(of seed: UInt64) {
         troublesISRs = seed % 4 == 3
-        lacksDescriptors = seed % 16 == 14
+        lacksDescriptors = seed % 32 == 29
         guard seed.isMultiple(of: 3) else {
             changesVoters = seed % 4 == 1
             return
