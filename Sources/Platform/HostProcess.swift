@@ -104,8 +104,12 @@ public enum HostProcess {
         preconditionFailure("a process that has become another runs no further here")
     }
 
-    /// Ends the process at once. What must be flushed or closed has been.
-    public static func exit(_ code: Int32) -> Never { Glibc.exit(code) }
+    /// Ends the process at once. What must be closed has been. Libraries get no last word: OpenSSL would free what a
+    /// loop may still be using.
+    public static func exit(_ code: Int32) -> Never {
+        _ = fflush(nil)
+        _exit(code)
+    }
 
     /// The kernel ends this process (SIGALRM) unless it is told another time before so many seconds are
     /// over: for programs that must not hang, whatever they do.

@@ -80,6 +80,8 @@ def _echo(rate):
 CELLS = [
     _cell(BASE, at_most("floor", 1.4), at_most("s/GB", 0.6), is_drawn=True),
     _cell("the same, librdkafka", client="librdkafka", is_drawn=True),
+    _cell("batches of up to 1 MB", batch=1_000_000),
+    _cell("batches made before", client="none"),
     _cell("records of 100 B", size=100, records=5_000_000),
     # A client that makes so many records takes the processors, and their caches, from the broker.
     _cell("records of 100 B, made before", at_most("s/GB", 0.7), client="none", size=100, records=10_000_000),
