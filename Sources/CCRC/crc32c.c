@@ -3,12 +3,16 @@
 // results are joined with a multiplication by x^(8n) in GF(2) (Gopal et al., "Fast CRC Computation for
 // iSCSI Polynomial Using CRC32 Instruction", Intel, 2011). Where the processor multiplies whole vectors without
 // carries, a fourth stream is folded beside them, by units that the three leave idle (Gopal et al., "Fast CRC
-// Computation for Generic Polynomials Using PCLMULQDQ Instruction", Intel, 2009).
+// Computation for Generic Polynomials Using PCLMULQDQ Instruction", Intel, 2009). With vectors of 64 bytes folding
+// alone is quicker still.
 
 #include "ccrc.h"
 
 #include <pthread.h>
 #include <string.h>
+
+// Each needs of the processor what the one before needs, and more.
+enum { TABLE, THREE_STREAMS, FOUR_STREAMS, WIDE_FOLDING };
 
 #define POLYNOMIAL 0x82f63b78u  // reflected Castagnoli polynomial
 
@@ -18,12 +22,16 @@
 // The folded stream has so many vectors under way, and is so many times as long as each other.
 #define LANES 4
 #define VECTOR 32
+#define WIDE_VECTOR 64
+// Below so many bytes it takes longer to empty wide lanes than they save.
+#define WIDE_MIN 1024
 
 static uint32_t slices[8][256];
 static uint32_t long_shift[4][256];
 static uint32_t short_shift[4][256];
 // What carries the low and the high word of 16 bytes over all lanes: x^(8n + 31) and x^(8n - 33) for n bytes.
-static uint64_t fold_low, fold_high;
+static uint64_t fold_low, fold_high, wide_low, wide_high;
+static int ways;
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 
 // Linear operators on the register are 32x32 matrices of bits, given by what becomes of each single bit.
@@ -86,13 +94,13 @@ static void build_tables(void) {
     build_shift(short_shift, SHORT_STREAM);
     fold_low = shift_bytes(1, LANES * VECTOR);
     fold_high = shift_bytes(1, LANES * VECTOR - 8);
+    wide_low = shift_bytes(1, LANES * WIDE_VECTOR);
+    wide_high = shift_bytes(1, LANES * WIDE_VECTOR - 8);
 }
 
 uint32_t martlet_crc32c_shift(uint32_t crc, size_t count) { return shift_bytes(crc, count); }
 
-uint32_t martlet_crc32c_table(uint32_t crc, const void *bytes, size_t count) {
-    pthread_once(&once, build_tables);
-    const unsigned char *next = bytes;
+static uint32_t crc32c_table(uint32_t crc, const unsigned char *next, size_t count) {
     uint64_t state = crc ^ 0xffffffffu;
     while (count >= 8) {
         uint64_t word;
@@ -113,7 +121,11 @@ uint32_t martlet_crc32c_table(uint32_t crc, const void *bytes, size_t count) {
 #define HARDWARE __attribute__((target("sse4.2")))
 #define CRC8(state, byte) _mm_crc32_u8((uint32_t)(state), byte)
 #define CRC64(state, word) _mm_crc32_u64(state, word)
-static int has_hardware(void) { return __builtin_cpu_supports("sse4.2"); }
+static int count_ways(void) {
+    if (!__builtin_cpu_supports("sse4.2")) return TABLE + 1;
+    if (!__builtin_cpu_supports("avx2") || !__builtin_cpu_supports("vpclmulqdq")) return THREE_STREAMS + 1;
+    return (__builtin_cpu_supports("avx512f") ? WIDE_FOLDING : FOUR_STREAMS) + 1;
+}
 #elif defined(__aarch64__) && defined(__linux__)
 #include <arm_acle.h>
 #include <sys/auxv.h>
@@ -121,7 +133,9 @@ static int has_hardware(void) { return __builtin_cpu_supports("sse4.2"); }
 #define HARDWARE __attribute__((target("+crc")))
 #define CRC8(state, byte) __crc32cb((uint32_t)(state), byte)
 #define CRC64(state, word) __crc32cd((uint32_t)(state), word)
-static int has_hardware(void) { return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0; }
+static int count_ways(void) { return (getauxval(AT_HWCAP) & HWCAP_CRC32 ? THREE_STREAMS : TABLE) + 1; }
+#else
+static int count_ways(void) { return TABLE + 1; }
 #endif
 
 #ifdef HARDWARE
@@ -159,7 +173,14 @@ HARDWARE static uint64_t three_streams(
 
 #if defined(__x86_64__)
 #define FOLDING __attribute__((target("sse4.2,avx2,vpclmulqdq")))
-static int has_folding(void) { return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("vpclmulqdq"); }
+#define WIDE __attribute__((target("sse4.2,avx512f,vpclmulqdq")))
+
+// What is left in lanes has the checksum of all that was folded.
+HARDWARE static inline uint64_t empty_lanes(const void *lanes, size_t size) {
+    uint64_t state = 0;
+    for (size_t byte = 0; byte < size; byte += 8) state = CRC64(state, load((const unsigned char *)lanes + byte));
+    return state;
+}
 
 FOLDING static inline __m256i fold(__m256i lane, const unsigned char *onto) {
     __m256i by = _mm256_set_epi64x(fold_high, fold_low, fold_high, fold_low);
@@ -171,7 +192,7 @@ FOLDING static inline __m256i fold(__m256i lane, const unsigned char *onto) {
 FOLDING static uint64_t four_streams(uint64_t state, const unsigned char **next, size_t *count) {
     enum { STEP = (3 + LANES) * LONG_STREAM };
     for (; *count >= STEP; *next += STEP, *count -= STEP) {
-        uint64_t second = 0, third = 0, fourth = 0;
+        uint64_t second = 0, third = 0;
         __m256i lanes[LANES] = {{0}};
         const unsigned char *at = *next, *folded = at + 3 * LONG_STREAM;
         for (int turn = 0; turn < LONG_STREAM / VECTOR; turn++) {
@@ -183,9 +204,7 @@ FOLDING static uint64_t four_streams(uint64_t state, const unsigned char **next,
                 lanes[lane] = fold(lanes[lane], folded);
             }
         }
-        // What is left in the lanes has the checksum of all that was folded.
-        for (size_t byte = 0; byte < sizeof lanes; byte += 8)
-            fourth = CRC64(fourth, load((const unsigned char *)lanes + byte));
+        uint64_t fourth = empty_lanes(lanes, sizeof lanes);
         state = apply_shift(long_shift, (uint32_t)state) ^ second;
         state = apply_shift(long_shift, (uint32_t)state) ^ third;
         for (int lane = 0; lane < LANES; lane++) state = apply_shift(long_shift, (uint32_t)state);
@@ -193,17 +212,38 @@ FOLDING static uint64_t four_streams(uint64_t state, const unsigned char **next,
     }
     return state;
 }
+
+WIDE static uint64_t wide_folding(uint64_t state, const unsigned char **next, size_t *count) {
+    enum { STEP = LANES * WIDE_VECTOR };
+    if (*count < WIDE_MIN) return state;
+    const unsigned char *at = *next, *end = at + *count;
+    // A vector that lies in two cache lines costs two loads.
+    for (; (uintptr_t)at % WIDE_VECTOR; at += 8) state = CRC64(state, load(at));
+    __m512i lanes[LANES], by = _mm512_set4_epi64(wide_high, wide_low, wide_high, wide_low);
+    for (int lane = 0; lane < LANES; lane++, at += WIDE_VECTOR) lanes[lane] = _mm512_load_si512(at);
+    lanes[0] ^= _mm512_maskz_set1_epi64(1, state);
+    while (end - at >= STEP) {
+#pragma GCC unroll 4
+        for (int lane = 0; lane < LANES; lane++, at += WIDE_VECTOR) {
+            lanes[lane] = _mm512_clmulepi64_epi128(lanes[lane], by, 0x00) ^
+                          _mm512_clmulepi64_epi128(lanes[lane], by, 0x11) ^ _mm512_load_si512(at);
+        }
+    }
+    *next = at;
+    *count = (size_t)(end - at);
+    return empty_lanes(lanes, sizeof lanes);
+}
 #endif
 
-HARDWARE static uint32_t crc32c_hardware(uint32_t crc, const unsigned char *next, size_t count) {
-    pthread_once(&once, build_tables);
+HARDWARE static uint32_t crc32c_hardware(int way, uint32_t crc, const unsigned char *next, size_t count) {
     uint64_t state = crc ^ 0xffffffffu;
     while (count && ((uintptr_t)next & 7)) {
         state = CRC8(state, *next++);
         count--;
     }
 #ifdef FOLDING
-    if (has_folding()) state = four_streams(state, &next, &count);
+    if (way == WIDE_FOLDING) state = wide_folding(state, &next, &count);
+    if (way == FOUR_STREAMS) state = four_streams(state, &next, &count);
 #endif
     state = three_streams(state, &next, &count, LONG_STREAM, long_shift);
     state = three_streams(state, &next, &count, SHORT_STREAM, short_shift);
@@ -216,16 +256,30 @@ HARDWARE static uint32_t crc32c_hardware(uint32_t crc, const unsigned char *next
     return (uint32_t)state ^ 0xffffffffu;
 }
 
-uint32_t martlet_crc32c(uint32_t crc, const void *bytes, size_t count) {
-    static int hardware = -1;
-    if (hardware < 0) hardware = has_hardware();
-    return hardware ? crc32c_hardware(crc, bytes, count) : martlet_crc32c_table(crc, bytes, count);
-}
-
-#else
-
-uint32_t martlet_crc32c(uint32_t crc, const void *bytes, size_t count) {
-    return martlet_crc32c_table(crc, bytes, count);
-}
-
 #endif
+
+static void prepare(void) {
+    build_tables();
+    ways = count_ways();
+}
+
+int martlet_crc32c_ways(void) {
+    pthread_once(&once, prepare);
+    return ways;
+}
+
+static uint32_t crc32c(int way, uint32_t crc, const void *bytes, size_t count) {
+#ifdef HARDWARE
+    if (way != TABLE) return crc32c_hardware(way, crc, bytes, count);
+#endif
+    return crc32c_table(crc, bytes, count);
+}
+
+uint32_t martlet_crc32c_by(int way, uint32_t crc, const void *bytes, size_t count) {
+    pthread_once(&once, prepare);
+    return crc32c(way, crc, bytes, count);
+}
+
+uint32_t martlet_crc32c(uint32_t crc, const void *bytes, size_t count) {
+    return crc32c(martlet_crc32c_ways() - 1, crc, bytes, count);
+}

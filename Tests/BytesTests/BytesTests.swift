@@ -69,19 +69,21 @@ struct BytesTests {
         }
     }
 
-    @Test func `CRC-32C is the standard one, by hardware and by table`() {
+    @Test func `CRC-32C is the standard one, in each way that the processor has`() {
         #expect(CRC32C.checksum(Array("123456789".utf8)) == 0xe306_9283)
         var bytes: [UInt8] = []
         for n in 0..<80_000 { bytes.append(UInt8(truncatingIfNeeded: n &* 31 ^ (n / 7))) }
         // Around the steps of each way to sum.
         let long = [12_287, 12_288, 12_289, 19_999, 28_671, 28_672, 28_679, 57_344, 79_000]
-        for length in [0, 1, 7, 8, 9, 255, 767, 768, 769, 4096] + long {
-            for start in 0..<9 where start + length <= bytes.count {
+        for length in [0, 1, 7, 8, 9, 255, 767, 768, 769, 1023, 1024, 1031, 1280, 4096] + long {
+            // At each place in a word, and each word of a cache line.
+            for start in stride(from: 0, to: 72, by: 9) {
                 unsafe bytes.withUnsafeBytes { all in
                     let part = unsafe UnsafeRawBufferPointer(rebasing: all[start..<start + length])
-                    let fast = unsafe CRC32C.checksum(part)
-                    let slow = unsafe CRC32C.checksumByTable(part)
-                    #expect(fast == slow)
+                    let from = UInt32(start) &* 0x9e37_79b9
+                    let sums = CRC32C.ways.map { unsafe CRC32C.checksum(part, from: from, way: $0) }
+                    let chosen = unsafe CRC32C.checksum(part, from: from)
+                    #expect(Set(sums) == [chosen])
                 }
             }
         }
