@@ -89,6 +89,11 @@ final class FutureReplica {
             if log.logEndOffset < source.logStartOffset {
                 try log.truncateFully(andStartAt: source.logStartOffset, now: loop.wallTime)
             }
+            if partition.shard.node.world.fileSystem.descriptorSupply > .ample {
+                // A copy keeps four files for each segment until its next checkpoint, and a piece may begin one.
+                source.releaseFiles()
+                if let ticket = try log.prepareCheckpoint() { return sync(ticket, isAll: false) }
+            }
             if let renewal, !hasLeadersPart { return fetch(renewal) }
             guard next < source.logEndOffset else { return try approach() }
             guard let slice = fromSource(piece) else { return }
@@ -128,11 +133,6 @@ final class FutureReplica {
         case .success(let bytes):
             attempt { () throws(LogError) in
                 _ = try log.append(replicated: bytes, now: loop.wallTime)
-                if partition.shard.node.world.fileSystem.descriptorSupply > .ample {
-                    // A copy is in no round of checkpoints, and keeps four files for each segment until it has one.
-                    try log.flush()
-                    for each in [log, partition.log] { each.releaseFiles() }
-                }
                 waitsForRepair = false
                 again(after: pause(for: bytes.count))
             }
@@ -202,20 +202,24 @@ final class FutureReplica {
     /// Everything is copied: makes it durable, first while appends go on, so that the moment without is short.
     private func approach() throws(LogError) {
         guard let ticket = try log.prepareCheckpoint() else { return try reached() }
-        let bound = LoopBound((self, ticket, generation), on: loop)
+        sync(ticket, isAll: true)
+    }
+
+    /// Copying goes on after it, unless the ticket is of all that there was to copy.
+    private func sync(_ ticket: FlushTicket, isAll: Bool) {
+        let (me, began) = (LoopBound(self, on: loop), generation)
         directory.flusher.sync([ticket], on: loop) { failure in
-            let (me, ticket, began) = bound.take()
-            me.synced(ticket, failure, began)
+            me.take().synced(ticket, failure, began, isAll: isAll)
         }
     }
 
-    private func synced(_ ticket: FlushTicket, _ failure: FileError?, _ began: Int) {
+    private func synced(_ ticket: FlushTicket, _ failure: FileError?, _ began: Int, isAll: Bool) {
         guard state != .stopped, !partition.isOffline else { return }
         attempt { () throws(LogError) in
             if let failure { throw .file(failure.ofSync) }
             guard began == generation else { return step() }
             log.flushCompleted(ticket)
-            try reached()
+            if isAll { try reached() } else { step() }
         }
     }
 

@@ -51,11 +51,7 @@ extension PartitionLog {
     private func overdue(
         _ segment: Segment, _ lag: Duration?, _ now: Timestamp
     ) throws(LogError) -> Duration {
-        guard let lag else { return .zero }
-        // All segments are asked in one go, and each reads its first batch once.
-        let wasClosed = segment.openLogFile == nil
-        defer { if wasClosed { segment.release() } }
-        guard let first = try segment.rollingTimestamp() else { return .zero }
+        guard let lag, let first = try segment.visit(segment.rollingTimestamp) else { return .zero }
         let (age, overflow) = now.rawValue.subtractingReportingOverflow(first.rawValue)
         guard !overflow, age > lag.inMilliseconds else { return .zero }
         return .milliseconds(age) - lag

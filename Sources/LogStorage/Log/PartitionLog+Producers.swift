@@ -187,37 +187,43 @@ extension PartitionLog {
         }
     }
 
-    /// A batch that claims to end behind the next one's beginning is damaged: it is left out.
     private func replayProducers(from start: Offset) throws(LogError) {
         guard start < logEndOffset else { return }
         for index in segments[segmentIndex(for: start)...].indices where segments[index].size > 0 {
-            let segment = segments[index]
-            defer { if segment !== active { segment.release() } }
             let end = index + 1 < segments.count ? segments[index + 1].baseOffset : logEndOffset
-            var pending: (header: RecordBatchHeader, marker: EndTransactionMarker?)?
-            var scanner = BatchScanner(
-                try segment.file(), from: try segment.position(of: start), to: segment.size,
-                window: LogLimit.replayWindow)
-            while let header = try scanner.header() {
-                var marker: EndTransactionMarker?
-                if header.isControl, header.hasProducerID {
-                    let batch = try scanner.batch(header)
-                    do throws(RecordBatchError) {
-                        marker = try batch.endTransactionMarker()
-                    } catch {
-                        opening.fault = opening.fault ?? "\(error)"
-                    }
-                }
-                if let pending, pending.header.nextOffset <= header.baseOffset {
-                    try noteProducer(of: pending.header, pending.marker, in: segment)
-                }
-                pending = (header, marker)
-                flushing.bytesSinceSnapshot += header.sizeInBytes
-                scanner.skip(header)
+            try segments[index].visit { () throws(LogError) in
+                try replayProducers(of: segments[index], from: start, upTo: end)
             }
-            if let pending, pending.header.nextOffset <= end {
+        }
+    }
+
+    /// A batch that claims to end behind the next one's beginning is damaged: it is left out.
+    private func replayProducers(
+        of segment: Segment, from start: Offset, upTo end: Offset
+    ) throws(LogError) {
+        var pending: (header: RecordBatchHeader, marker: EndTransactionMarker?)?
+        var scanner = BatchScanner(
+            try segment.file(), from: try segment.position(of: start), to: segment.size,
+            window: LogLimit.replayWindow)
+        while let header = try scanner.header() {
+            var marker: EndTransactionMarker?
+            if header.isControl, header.hasProducerID {
+                let batch = try scanner.batch(header)
+                do throws(RecordBatchError) {
+                    marker = try batch.endTransactionMarker()
+                } catch {
+                    opening.fault = opening.fault ?? "\(error)"
+                }
+            }
+            if let pending, pending.header.nextOffset <= header.baseOffset {
                 try noteProducer(of: pending.header, pending.marker, in: segment)
             }
+            pending = (header, marker)
+            flushing.bytesSinceSnapshot += header.sizeInBytes
+            scanner.skip(header)
+        }
+        if let pending, pending.header.nextOffset <= end {
+            try noteProducer(of: pending.header, pending.marker, in: segment)
         }
     }
 

@@ -112,13 +112,14 @@ extension PartitionLog {
         mustRebuildEpochs = false
         epochs.removeAll()
         for segment in segments where segment.size > 0 {
-            var scanner = BatchScanner(
-                try segment.file(), from: 0, to: segment.size, window: LogLimit.scanWindow)
-            while let header = try scanner.header() {
-                noteEpoch(of: header)
-                scanner.skip(header)
+            try segment.visit { () throws(LogError) in
+                var scanner = BatchScanner(
+                    try segment.file(), from: 0, to: segment.size, window: LogLimit.scanWindow)
+                while let header = try scanner.header() {
+                    noteEpoch(of: header)
+                    scanner.skip(header)
+                }
             }
-            if segment !== active { segment.release() }
         }
     }
 

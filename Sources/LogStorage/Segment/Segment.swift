@@ -257,6 +257,13 @@ final class Segment {
         releaseIndexes()
     }
 
+    /// For who goes through all segments: one that was closed before `body` is closed after it.
+    func visit<Found>(_ body: () throws(LogError) -> Found) throws(LogError) -> Found {
+        let wasClosed = openFile == nil
+        defer { if wasClosed { release() } }
+        return try body()
+    }
+
     func releaseIndexes() {
         offsetIndex.release()
         timeIndex.release()
