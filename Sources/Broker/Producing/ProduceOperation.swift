@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Compression
 internal import Model
 internal import Ports
 internal import Records
@@ -53,6 +54,14 @@ struct ProducePart: Sendable {
     var end: TransactionEnd?
     /// What was found elsewhere, of a batch that is large when it is unpacked.
     var checked: Result<ValidatedBatch, BatchRejection>?
+
+    /// How much work the records are, in bytes of plain ones: those that are packed count 64 times.
+    var weight: Int {
+        guard records.count >= RecordBatchHeader.size else { return records.count }
+        let bits: Int16 = records.integer(at: RecordBatchHeader.At.attributes)
+        let isPlain = RecordBatchAttributes(rawValue: bits).assignedCodec == CompressionCodec.none
+        return isPlain ? records.count : records.count * 64
+    }
 }
 
 /// How a producer's transaction ends in a partition, as its coordinator says.
@@ -135,8 +144,9 @@ final class ProduceWaiter {
 }
 
 extension Shard {
-    /// Bytes of records that a loop has checked and written in a few microseconds.
-    private static let soonWritten = 16 << 10
+    /// The weight of records that one thread has checked and written in about half a millisecond. Waking others for
+    /// their share would cost up to a tenth more, so they are left asleep if this loop has nothing else to do.
+    private static let soonWritten = 1 << 20
 
     /// Hands the parts of a request to the loops that own their partitions.
     func produce(
@@ -144,12 +154,12 @@ extension Shard {
         deadline: Instant, for operation: ProduceOperation
     ) {
         let bound = LoopBound(operation, on: loop)
+        let isSoonWritten = parts.reduce(0) { $0 + $1.weight } <= Self.soonWritten
         for (owner, parts) in node.byShard(parts, \.key) {
             let batch = ProduceBatch(
                 parts: parts, acknowledgement: acknowledgement, version: version,
                 deadline: deadline, operation: bound)
-            let byteCount = parts.reduce(0) { $0 + $1.records.count }
-            if byteCount <= Self.soonWritten {
+            if isSoonWritten {
                 peers[owner].runGathered { $0.produce(batch) }
             } else {
                 peers[owner].run { $0.produce(batch) }
