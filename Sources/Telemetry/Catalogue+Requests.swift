@@ -21,9 +21,12 @@ extension Catalogue {
     public static let fetchPartitionsRead = MetricDefinition(
         "martlet_fetch_partitions_read_total", .counter,
         "Partitions that fetches have looked at, with or without records for them.")
+    public static let descriptorRefusals = MetricDefinition(
+        "martlet_descriptor_refusals_total", .counter,
+        "Writes and reads of a log that were put off because the process has too many files open.")
 
     static let requestsTable: [MetricDefinition] = [
         requests, requestTotalTime, delayedFetchExpires, delayedProduceExpires,
-        fetchSessions, fetchSessionPartitions, fetchPartitionsRead,
+        fetchSessions, fetchSessionPartitions, fetchPartitionsRead, descriptorRefusals,
     ]
 }

@@ -2,6 +2,7 @@ import Bytes
 import LogStorage
 import Model
 import Ports
+import Telemetry
 import TestSupport
 import Testing
 
@@ -60,6 +61,7 @@ struct DescriptorReliefTests {
         replica.disk.descriptorSupply = .spent
         #expect(try produce() == .kafkaStorageError)
         #expect([0, 1].map { fetch(from: $0).error } == [.kafkaStorageError, .none])
+        #expect(replica.shard.metrics.descriptorRefusals.value == 2)
         replica.loop.run(.seconds(1))
         replica.disk.descriptorSupply = .noneForConnections
         #expect(try produce() == .none)

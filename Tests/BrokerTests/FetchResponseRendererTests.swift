@@ -25,7 +25,7 @@ struct FetchResponseRendererTests {
             .notLeaderOrFollower, leader: .init(id: BrokerID(3), epoch: LeaderEpoch(6)))
         var elsewhere = FetchAnswer()
         elsewhere.preferredReplica = 2
-        return [data, diverging, refused, elsewhere]
+        return [data, diverging, refused, elsewhere, .failure(.kafkaStorageError)]
     }
 
     private func model(_ version: Int16) -> FetchResponse {
@@ -36,7 +36,7 @@ struct FetchResponseRendererTests {
         for (index, answer) in answers().enumerated() {
             var partition = FetchResponse.PartitionData()
             partition.partitionIndex = Int32(index)
-            partition.errorCode = answer.error
+            partition.errorCode = index == 4 && version < 6 ? .notLeaderOrFollower : answer.error
             partition.highWatermark = answer.highWatermark.rawValue
             partition.lastStableOffset = answer.lastStableOffset.rawValue
             partition.logStartOffset = answer.logStartOffset.rawValue

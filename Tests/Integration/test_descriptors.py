@@ -3,7 +3,9 @@
 import contextlib
 import json
 import os
+import resource
 import socket
+import struct
 import tempfile
 import time
 import unittest
@@ -11,7 +13,7 @@ import unittest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from checker import read_all
-from cluster import Cluster, many_descriptors, run
+from cluster import Cluster, batch, many_descriptors, run
 
 PARTITIONS = 300
 # One for each log, and some more.
@@ -154,6 +156,31 @@ class Descriptors(unittest.TestCase):
         self.send({"value": b"old", "partition": partition, "timestamp": DAY} for partition in range(PARTITIONS))
         self.wait_for(lambda: len(self.lines("segmentsDeleted")) == PARTITIONS)
         self.write(b"new")
+
+    def test_who_is_put_off_is_told_so_by_a_code_that_its_version_knows(self):
+        self.start(ENOUGH)
+        self.send([{"value": b"first", "partition": 0}])
+        address, pid = ("127.0.0.1", self.node.port), self.node.process.pid
+        connection = self.enterContext(socket.create_connection(address, timeout=30))
+        answers = self.enterContext(connection.makefile("rb"))
+        records = batch(b"\x0c\0\0\0\1\1\0", 1)
+
+        def error_of_produce(version):
+            request = struct.pack(">hhih", 0, version, 1, -1) + struct.pack(">hhi", -1, 1, 30_000)
+            request += struct.pack(">ih4siii", 1, 4, b"many", 1, 0, len(records)) + records
+            connection.sendall(struct.pack(">i", len(request)) + request)
+            return struct.unpack_from(">h", answers.read(int.from_bytes(answers.read(4))), 22)[0]
+
+        self.assertEqual(error_of_produce(3), 0)
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, (len(os.listdir(f"/proc/{pid}/fd")) + 8, ENOUGH))
+        # The node learns of its limit when somebody connects.
+        with socket.create_connection(address, timeout=30) as refused:
+            self.assertEqual(refused.recv(1), b"")
+        not_leader, storage_error = 6, 56
+        self.assertEqual([error_of_produce(3), error_of_produce(4)], [not_leader, storage_error])
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, (ENOUGH, ENOUGH))
+        self.assertEqual(error_of_produce(3), 0)
+        self.assertRegex(self.node.metrics(), r"\nmartlet_descriptor_refusals_total [1-9]")
 
     def test_a_flood_of_connections_harms_no_log_and_no_client_that_is_there(self):
         self.start(ENOUGH, log_flush_offset_checkpoint_interval_ms=1000)

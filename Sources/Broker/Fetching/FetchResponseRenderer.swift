@@ -77,7 +77,7 @@ struct FetchResponseRenderer: ~Copyable {
 
     private mutating func partition(_ index: Int32, _ answer: FetchAnswer) {
         frame.writer.int32(index)
-        frame.writer.int16(answer.error.rawValue)
+        frame.writer.int16(answer.error.storage(toldFrom: 6, in: version).rawValue)
         frame.writer.int64(answer.highWatermark.rawValue)
         frame.writer.int64(answer.lastStableOffset.rawValue)
         if version >= 5 { frame.writer.int64(answer.logStartOffset.rawValue) }

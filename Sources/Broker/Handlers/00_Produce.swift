@@ -78,6 +78,7 @@ private struct ProducePlan {
         connection: ClientConnection?
     ) {
         self.request = request
+        parts.reserveCapacity(request.topicData.reduce(0) { $0 + $1.partitionData.count })
         for topic in request.topicData {
             let id = version >= 13 ? TopicID(topic.topicID) : image.topicID(named: topic.name)
             let known = id.flatMap { image.topic($0) }
@@ -146,6 +147,7 @@ private struct ProducePlan {
             var answered = ProduceResponse.TopicProduceResponse()
             answered.name = topic.name
             answered.topicID = topic.topicID
+            answered.partitionResponses.reserveCapacity(topic.partitionData.count)
             for partition in topic.partitionData {
                 let outcome = outcomes[position]
                 answered.partitionResponses.append(.init(partition.index, outcome, version))
@@ -170,7 +172,7 @@ extension ProduceResponse.PartitionProduceResponse {
     fileprivate init(_ index: Int32, _ outcome: ProduceOutcome, _ version: Int16) {
         self.init()
         self.index = index
-        errorCode = outcome.error
+        errorCode = outcome.error.storage(toldFrom: 4, in: version)
         baseOffset = outcome.baseOffset.rawValue
         logAppendTimeMs = outcome.logAppendTime.rawValue
         logStartOffset = outcome.logStartOffset.rawValue

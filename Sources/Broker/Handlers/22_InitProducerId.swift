@@ -65,10 +65,3 @@ extension InitProducerIdResponse {
         }
     }
 }
-
-extension ErrorCode {
-    /// Clients of before know INVALID_PRODUCER_EPOCH only (KIP-588).
-    func fenced(toldFrom first: Int16, in version: Int16) -> ErrorCode {
-        self == .producerFenced && version < first ? .invalidProducerEpoch : self
-    }
-}

@@ -22,6 +22,7 @@ final class ShardMetrics {
     let sessions: Gauge
     let sessionPartitions: Gauge
     let fetchPartitionsRead: Counter
+    let descriptorRefusals: Counter
 
     /// Topics counted by name; those beyond share one row, so that names cannot fill the memory.
     static let topicsMax = 10_000
@@ -81,6 +82,7 @@ final class ShardMetrics {
         sessions = registry.gauge(Catalogue.fetchSessions)
         sessionPartitions = registry.gauge(Catalogue.fetchSessionPartitions)
         fetchPartitionsRead = registry.counter(Catalogue.fetchPartitionsRead)
+        descriptorRefusals = registry.counter(Catalogue.descriptorRefusals)
     }
 
     private func counters(of topic: String) -> TopicCounters {

@@ -34,6 +34,7 @@ final class DescriptorRelief {
             if isUrgent { futileUntil = shard.loop.clock + Self.pauseWhenUrgent }
         }
         guard isSpent else { return true }
+        shard.metrics.descriptorRefusals.add()
         shard.node.log.write(
             .warn, "descriptorsSpent", peer: "logs",
             ["remedy": "clients ask again; raise the process's limit (ulimit -n)"])
