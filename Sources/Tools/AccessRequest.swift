@@ -234,6 +234,10 @@ extension AccessPattern {
     var text: String { constantName }
 }
 
+extension AccessPermission {
+    var text: String { constantName }
+}
+
 extension AccessOperation {
     var text: String { constantName }
 }

@@ -4,40 +4,51 @@ internal import Model
 /// `kafka-acls`: who may do what.
 enum Acls: Tool {
     static let name = "acls"
-    static let summary = "Manage the rules of who may do what in the cluster."
+    static let summary = "Add, remove or list ACLs."
     static let flags =
         [
             Flag.bootstrapServer, Flag.bootstrapController, Flag.commandConfig,
-            Flag("add", "Add rules."),
-            Flag("remove", "Remove rules."),
-            Flag("list", "List rules, of the resources named or of all."),
+            Flag("add", "Add ACLs."),
+            Flag("remove", "Remove ACLs."),
+            Flag("list", "List the ACLs of the given resources, or all ACLs."),
+            Flag.json(with: "--list"),
         ] + resources + [
             Flag(
                 "resource-pattern-type", .value("ANY|MATCH|LITERAL|PREFIXED"),
-                "How names of resources are meant; ANY and MATCH only to list and remove. LITERAL if "
-                    + "left out."),
-            Flag("operation", .values("name"), "What is allowed or denied; All if left out."),
-            Flag("allow-principal", .values("User:name"), "Who is allowed; User:* is everybody."),
-            Flag("deny-principal", .values("User:name"), "Who is denied."),
-            Flag("principal", .values("User:name"), "With --list: only rules about these."),
+                "How resource names match. ANY and MATCH apply only to --list and --remove. Default: LITERAL."
+            ),
+            Flag("operation", .values("name"), "The operation to allow or deny. Default: All."),
+            Flag(
+                "allow-principal", .values("User:name"),
+                "The principal to allow. User:* matches all users."),
+            Flag("deny-principal", .values("User:name"), "The principal to deny."),
+            Flag(
+                "principal", .values("User:name"),
+                "With --list: show only the ACLs of this principal."),
             Flag(
                 "allow-host", .values("address"),
-                "From where it is allowed: an address, or a network such as 10.0.0.0/8; * if left out."
+                "The IP address or CIDR range to allow, such as 10.0.0.0/8. Default: *."
             ),
-            Flag("deny-host", .values("address"), "From where it is denied, likewise."),
-            Flag("producer", "What a producer needs, for --topic and --transactional-id."),
-            Flag("idempotent", "With --producer: an idempotent one."),
-            Flag("consumer", "What a consumer needs, for --topic and --group."),
-            Flag("force", "Do not ask before rules are removed."),
+            Flag(
+                "deny-host", .values("address"), "The IP address or CIDR range to deny. Default: *."
+            ),
+            Flag(
+                "producer",
+                "Select the ACLs that a producer needs on --topic and --transactional-id."),
+            Flag("idempotent", "With --producer: include IdempotentWrite on the cluster."),
+            Flag("consumer", "Select the ACLs that a consumer needs on --topic and --group."),
+            Flag("force", "Remove ACLs without a confirmation prompt."),
         ]
 
     private static let resources = [
-        Flag("topic", .values("name"), "A topic; * is every topic."),
-        Flag("group", .values("name"), "A group; * is every group."),
-        Flag("cluster", "The cluster itself."),
-        Flag("transactional-id", .values("id"), "A transactional id; * is every id."),
-        Flag("delegation-token", .values("id"), "A delegation token."),
-        Flag("user-principal", .values("name"), "A user, as the owner of tokens."),
+        Flag("topic", .values("name"), "A topic resource. * matches all topics."),
+        Flag("group", .values("name"), "A group resource. * matches all groups."),
+        Flag("cluster", "The cluster resource."),
+        Flag("transactional-id", .values("id"), "A transactional id resource. * matches all ids."),
+        Flag("delegation-token", .values("id"), "A delegation token resource."),
+        Flag(
+            "user-principal", .values("name"),
+            "A user resource, for operations on that user's delegation tokens."),
     ]
 
     static func run(_ arguments: Arguments, on host: ToolHost) async throws(ToolFailure) -> Int32 {
@@ -54,11 +65,12 @@ enum Acls: Tool {
             case "remove": try await remove(plan, admin)
             default: break
             }
-            try await list(request, admin, host.output)
+            try await list(request, admin, host.output, isJSON: arguments.isJSON)
         } catch {
             await admin.close()
             guard case .failed(let reason) = error else { throw error }
-            host.output.line("Error while executing ACL command: \(reason)")
+            host.output.failure(
+                "Error while executing ACL command: \(reason)", isJSON: arguments.isJSON)
             throw .exit(ExitCode.failure)
         }
         await admin.close()
@@ -104,7 +116,7 @@ enum Acls: Tool {
     }
 
     private static func list(
-        _ request: AccessRequest, _ admin: Admin, _ output: ToolOutput
+        _ request: AccessRequest, _ admin: Admin, _ output: ToolOutput, isJSON: Bool
     ) async throws(ToolFailure) {
         var found: Set<AccessRule> = []
         for filter in request.listed {
@@ -112,6 +124,14 @@ enum Acls: Tool {
                 try await admin.describeAccessRules(filter)
             }
             found.formUnion(rules)
+        }
+        if isJSON {
+            let acls = found.filter {
+                request.principals.isEmpty || request.principals.contains($0.principal)
+            }
+            .sorted { ($0.resource, $0.text) < ($1.resource, $1.text) }
+            output.json(["acls": acls])
+            return
         }
         guard !request.principals.isEmpty else {
             show(found, output)

@@ -5,10 +5,10 @@ internal import Wire
 /// `kafka-broker-api-versions`: what each server speaks, and which version a client would use.
 enum BrokerApiVersions: Tool {
     static let name = "broker-api-versions"
-    static let summary = "Retrieve broker version information."
+    static let summary = "List the API versions that each broker supports."
     static let flags = [
         Flag.bootstrapServer, Flag.bootstrapController, Flag.commandConfig, Flag.zookeeper,
-        Flag.timeout,
+        Flag.timeout, Flag.json(),
     ]
 
     static func run(
@@ -19,23 +19,48 @@ enum BrokerApiVersions: Tool {
             try await admin.describeCluster()
         }
         var code = ExitCode.success
+        var nodes: [JSONPiece] = []
         for node in cluster.nodes {
             let head =
                 "\(node.address) (id: \(node.id.rawValue) rack: \(node.rack ?? "null") "
                 + "isFenced: \(node.isFenced)) -> "
             do {
                 let versions = try await admin.apiVersions(of: node.id)
+                if arguments.isJSON {
+                    nodes.append(json(node, versions))
+                    continue
+                }
                 host.output.line(head + "(")
                 let lines = lines(versions, isController: arguments.has("bootstrap-controller"))
                 host.output.line(lines.joined(separator: ",\n"))
                 host.output.line(")")
             } catch {
-                host.output.line(head + "ERROR: \(error.description)")
+                host.output.failure(head + "ERROR: \(error.description)", isJSON: arguments.isJSON)
+                nodes.append(json(node, nil))
                 code = ExitCode.failure
             }
         }
         await admin.close()
+        if arguments.isJSON { host.output.json(["nodes": nodes]) }
         return code
+    }
+
+    /// A node and its APIs as `--json` prints them. `versions` is nil if the request to the node failed.
+    private static func json(_ node: NodeDescription, _ versions: NodeApiVersions?) -> JSONPiece {
+        let apis = versions?.entries.sorted { $0.key < $1.key }.map { entry -> JSONPiece in
+            let facts = ApiKey(rawValue: entry.key).facts
+            var usable: Int16?
+            if let ours = facts?.stableVersions, ours.upperBound >= entry.min,
+                ours.lowerBound <= entry.max
+            {
+                usable = min(ours.upperBound, entry.max)
+            }
+            return [
+                "apiKey": entry.key, "name": facts?.name, "minVersion": entry.min,
+                "maxVersion": entry.max, "usableVersion": usable,
+            ]
+        }
+        return node.jsonValue.merging(["rack": node.rack, "isFenced": node.isFenced, "apis": apis])
     }
 
     /// One line for each API, ascending by key; those of the client that are not offered too.

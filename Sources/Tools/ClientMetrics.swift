@@ -5,20 +5,21 @@ internal import Platform
 /// `kafka-client-metrics`: subscriptions to metrics of clients, which are settings like others (KIP-714).
 enum ClientMetrics: Tool {
     static let name = "client-metrics"
-    static let summary = "Keep subscriptions to the metrics of clients. Nothing is collected yet."
+    static let summary = "Manage client metrics subscriptions. No metrics are collected yet."
     static let flags = [
         Flag.bootstrapServer, Flag.commandConfig,
-        Flag("alter", "Change a subscription, or make it."),
+        Flag("alter", "Create or change a subscription."),
         Flag("describe", "Show subscriptions."),
         Flag("list", "List the names of subscriptions."),
-        Flag("delete", "Remove a subscription."),
-        Flag("name", .value("name"), "The subscription."),
-        Flag("generate-name", "With --alter: make up a name."),
+        Flag("delete", "Delete a subscription."),
+        Flag.json(with: "--list", "--describe"),
+        Flag("name", .value("name"), "The subscription name."),
+        Flag("generate-name", "With --alter: generate a random name."),
         Flag(
             "metrics", .value("prefix,..."),
-            "With --alter: the metrics, by the beginnings of their names."),
-        Flag("interval", .value("ms"), "With --alter: how often clients are to send them."),
-        Flag("match", .value("k=v,..."), "With --alter: which clients."),
+            "With --alter: the metric name prefixes."),
+        Flag("interval", .value("ms"), "With --alter: the push interval."),
+        Flag("match", .value("k=v,..."), "With --alter: the selectors that clients must match."),
     ]
 
     static func run(
@@ -41,7 +42,11 @@ enum ClientMetrics: Tool {
             throw .usage("Missing required argument \"[name]\"")
         }
         let admin = try await host.admin(arguments)
-        for line in try await lines(action, name, changes, admin) { host.output.line(line) }
+        if arguments.isJSON {
+            host.output.json(try await json(action, name, admin))
+        } else {
+            for line in try await lines(action, name, changes, admin) { host.output.line(line) }
+        }
         await admin.close()
         return ExitCode.success
     }
@@ -61,31 +66,61 @@ enum ClientMetrics: Tool {
         return changes
     }
 
-    private static func lines(
-        _ action: String, _ name: String?, _ changes: [ConfigChange], _ admin: Admin
+    /// The subscriptions that the action applies to. Only `--alter` accepts a name that does not exist.
+    private static func names(
+        _ action: String, _ name: String?, _ admin: Admin
     ) async throws(ToolFailure) -> [String] {
         let known = try await reporting { () async throws(ClientError) in
             try await admin.listConfigResources(.clientMetrics)
         }
-        if action == "list" { return known }
-        if action != "alter", let name, !known.contains(name) {
+        guard action != "list", let name else { return known }
+        guard action == "alter" || known.contains(name) else {
             throw .failed(
                 "The client metric resource '\(name)' doesn't exist and doesn't have dynamic config."
             )
         }
+        return [name]
+    }
+
+    /// The settings that are set on a subscription.
+    private static func configs(
+        of name: String, _ admin: Admin
+    ) async throws(ToolFailure) -> [ConfigEntry] {
+        let described = try await reporting { () async throws(ClientError) in
+            try await admin.describeConfigs([ConfigResource(.clientMetrics, name)])
+        }
+        return (described.first?.entries ?? []).filter { $0.source == .dynamicClientMetrics }
+    }
+
+    private static func json(
+        _ action: String, _ name: String?, _ admin: Admin
+    ) async throws(ToolFailure) -> JSONPiece {
+        var subscriptions: [JSONPiece] = []
+        for name in try await names(action, name, admin) {
+            if action == "list" {
+                subscriptions.append(["name": name])
+            } else {
+                let entries = try await configs(of: name, admin)
+                subscriptions.append(["name": name, "configs": entries])
+            }
+        }
+        return ["subscriptions": subscriptions]
+    }
+
+    private static func lines(
+        _ action: String, _ name: String?, _ changes: [ConfigChange], _ admin: Admin
+    ) async throws(ToolFailure) -> [String] {
+        let selected = try await names(action, name, admin)
+        if action == "list" { return selected }
         var lines: [String] = []
-        for name in name.map({ [$0] }) ?? known {
+        for name in selected {
             let resource = ConfigResource(.clientMetrics, name)
             if action == "alter" {
                 try await change(resource, changes, admin)
                 lines.append("Altered client metrics config for \(name).")
                 continue
             }
-            let entries =
-                try await reporting { () async throws(ClientError) in
-                    try await admin.describeConfigs([resource])
-                }.first?.entries ?? []
-            let own = entries.filter { $0.source == .dynamicClientMetrics }
+            let own = try await configs(of: name, admin)
             if action == "delete" {
                 try await change(resource, own.map { .delete($0.name) }, admin)
                 lines.append("Deleted client metrics config for \(name).")

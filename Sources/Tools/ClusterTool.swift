@@ -4,20 +4,21 @@ internal import Model
 /// `kafka-cluster`: the cluster's id, its nodes, and brokers that are gone for good.
 enum ClusterTool: Tool {
     static let name = "cluster"
-    static let summary = "Show the cluster's id and nodes, or drop the registration of a broker."
+    static let summary = "Show the cluster id, list nodes or unregister a broker."
     static let synopsis = "(cluster-id | unregister | list-endpoints | api-versions)"
     static let positionalsMax = 1
     static let lastValueCounts = true
     static let flags = [
-        Flag("bootstrap-server", .value("host:port,..."), "Brokers to connect to.", letter: "b"),
+        Flag.bootstrapServerFlag(letter: "b"),
         Flag(
             "bootstrap-controller", .value("host:port,..."),
             "Controllers to connect to, instead of brokers.", letter: "C"),
         Flag(
-            "command-config", .value("file"), "Client properties.", letter: "c",
+            "command-config", .value("file"), "A file of client properties.", letter: "c",
             aliases: ["config"]),
-        Flag("id", .value("id"), "The broker to unregister.", letter: "i"),
-        Flag("include-fenced-brokers", "List fenced brokers too."),
+        Flag.json(with: "cluster-id", "list-endpoints", "api-versions"),
+        Flag("id", .value("id"), "The id of the broker to unregister.", letter: "i"),
+        Flag("include-fenced-brokers", "With list-endpoints: include fenced brokers."),
     ]
 
     static func run(
@@ -36,11 +37,7 @@ enum ClusterTool: Tool {
             throw .failed(
                 "unregister-controller needs a metadata.version of Kafka 4.4, which this version "
                     + "does not serve yet")
-        case nil: throw .usage("too few arguments")
-        case let word?:
-            throw .usage(
-                "invalid choice: '\(word)' (choose from 'cluster-id', 'unregister', "
-                    + "'list-endpoints', 'api-versions')")
+        default: throw invalidSubcommand(word)
         }
         if word == "api-versions" { return try await BrokerApiVersions.run(arguments, on: host) }
         let isController = arguments.has("bootstrap-controller")
@@ -60,14 +57,29 @@ enum ClusterTool: Tool {
             let cluster = try await reporting { () async throws(ClientError) in
                 try await admin.describeCluster(includingFenced: isWithFenced)
             }
-            let lines =
-                word == "cluster-id"
-                ? ["Cluster ID: \(cluster.clusterID)"]
-                : endpoints(cluster.nodes, ofControllers: isController)
+            let lines: [String]
+            if word == "cluster-id" {
+                let document: JSONPiece = ["clusterId": cluster.clusterID]
+                lines = [arguments.isJSON ? document.rendered : "Cluster ID: \(cluster.clusterID)"]
+            } else if arguments.isJSON {
+                lines = [json(cluster.nodes, ofControllers: isController).rendered]
+            } else {
+                lines = endpoints(cluster.nodes, ofControllers: isController)
+            }
             for line in lines { host.output.line(line) }
         }
         await admin.close()
         return ExitCode.success
+    }
+
+    private static func json(_ nodes: [NodeDescription], ofControllers: Bool) -> JSONPiece {
+        let type = ofControllers ? "controller" : "broker"
+        let described = nodes.map { node in
+            node.jsonValue.merging([
+                "rack": node.rack, "isFenced": node.isFenced, "endpointType": type,
+            ])
+        }
+        return ["nodes": described]
     }
 
     /// One row for each node. Controllers are never fenced.

@@ -6,24 +6,29 @@ internal import Platform
 /// `kafka-configs`: shows and changes configuration of topics, brokers, loggers, client metrics and groups.
 enum Configs: Tool {
     static let name = "configs"
-    static let summary = "Describe or change configuration of topics, brokers and others."
+    static let summary = "Describe or alter configurations, quotas and SCRAM credentials."
     static let flags =
         [
             Flag.bootstrapServer, Flag.bootstrapController, Flag.zookeeper,
-            Flag("command-config", .value("file"), "Client properties.", aliases: ["admin.config"]),
-            Flag("describe", "Show configuration."),
-            Flag("alter", "Change configuration."),
-            Flag("all", "Show all settings, not only those that were changed."),
-            Flag("add-config", .value("k=v,k=[a,b],..."), "Settings to change."),
-            Flag("add-config-file", .value("file"), "Settings to change, as properties."),
-            Flag("delete-config", .values("k,k,..."), "Settings to reset."),
+            Flag(
+                "command-config", .value("file"), "A file of client properties.",
+                aliases: ["admin.config"]),
+            Flag("describe", "Show the configuration of entities."),
+            Flag("alter", "Change the configuration of an entity."),
+            Flag.json(with: "--describe"),
+            Flag("all", "Show all configurations, not only dynamic overrides."),
+            Flag("add-config", .value("k=v,k=[a,b],..."), "The configurations to set."),
+            Flag(
+                "add-config-file", .value("file"),
+                "A properties file with the configurations to set."),
+            Flag("delete-config", .values("k,k,..."), "The overrides to remove."),
             Flag(
                 "entity-type", .values("type"),
-                "topics, brokers, broker-loggers, users, clients, ips, client-metrics or groups; users "
-                    + "and clients together, too."),
-            Flag("entity-name", .values("name"), "Name of the entity."),
-            Flag("entity-default", "The default of all entities of the type."),
-            Flag("force", "No effect; kept for scripts."),
+                "topics, brokers, broker-loggers, users, clients, ips, client-metrics or groups. "
+                    + "Give it twice to combine users and clients."),
+            Flag("entity-name", .values("name"), "The entity name."),
+            Flag("entity-default", "Select the default entity of the type."),
+            Flag("force", "Ignored. Accepted for compatibility."),
         ] + ConfigEntity.shortFlags
 
     static func run(
@@ -45,7 +50,7 @@ enum Configs: Tool {
             try refuseChanges(arguments)
             let admin = try await host.admin(arguments)
             try await describe(
-                entity, isAll: arguments.has("all"), admin, host, checksTopic: checksTopic)
+                entity, arguments, admin, host, checksTopic: checksTopic)
             await admin.close()
         }
         return ExitCode.success
@@ -74,13 +79,34 @@ enum Configs: Tool {
         } else {
             try refuseChanges(arguments)
             admin = try await host.admin(arguments)
-            // What is known is shown, though the other question may be refused.
-            for line in try await QuotaConfigs.describe(subject, admin) { host.output.line(line) }
-            lines = try await ScramConfigs.describe(subject, admin)
+            if arguments.isJSON {
+                lines = [try await quotasJSON(subject, admin).rendered]
+            } else {
+                // The quotas are printed even if the request for credentials is denied.
+                for (entity, limits) in try await QuotaConfigs.describe(subject, admin) {
+                    host.output.line(QuotaConfigs.line(entity, limits))
+                }
+                lines = try await ScramConfigs.describe(subject, admin).map {
+                    ScramConfigs.line($0.user, $0.credentials)
+                }
+            }
         }
         for line in lines { host.output.line(line) }
         await admin.close()
         return ExitCode.success
+    }
+
+    /// The quotas and SCRAM credentials of users, clients or IP addresses, as `--json` prints them.
+    private static func quotasJSON(
+        _ subject: QuotaConfigs.Subject, _ admin: Admin
+    ) async throws(ToolFailure) -> JSONPiece {
+        let quotas = try await QuotaConfigs.describe(subject, admin).map {
+            QuotaConfigs.json($0.entity, $0.limits)
+        }
+        let users = try await ScramConfigs.describe(subject, admin).map { found -> JSONPiece in
+            ["user": found.user, "credentials": found.credentials]
+        }
+        return ["quotas": quotas, "scramCredentials": users]
     }
 
     private static func refuseChanges(_ arguments: Arguments) throws(ToolFailure) {
@@ -92,20 +118,30 @@ enum Configs: Tool {
     // MARK: Describing
 
     private static func describe(
-        _ entity: ConfigEntity, isAll: Bool, _ admin: Admin, _ host: ToolHost, checksTopic: Bool
+        _ entity: ConfigEntity, _ arguments: Arguments, _ admin: Admin, _ host: ToolHost,
+        checksTopic: Bool
     ) async throws(ToolFailure) {
+        let isAll = arguments.has("all")
+        var entities: [JSONPiece] = []
         for name in try await names(entity, admin, asksBroker: checksTopic) {
             if checksTopic, entity.name != nil { try await checkTopic(name, admin) }
             let resource = ConfigResource(entity.kind, name)
             let described = try await reporting { () async throws(ClientError) in
                 try await admin.describeConfigs([resource])
             }
-            for line in lines(
-                described.first?.entries ?? [], of: entity, named: name, isAll: isAll)
-            {
+            let entries = described.first?.entries ?? []
+            if arguments.isJSON {
+                entities.append([
+                    "entityType": entity.plural, "entityName": JSONPiece.nonEmpty(name),
+                    "configs": selected(entries, of: entity, named: name, isAll: isAll),
+                ])
+                continue
+            }
+            for line in lines(entries, of: entity, named: name, isAll: isAll) {
                 host.output.line(line)
             }
         }
+        if arguments.isJSON { host.output.json(["entities": entities]) }
     }
 
     private static func checkTopic(
@@ -162,10 +198,14 @@ enum Configs: Tool {
         } else {
             head = "\(isAll ? "All" : "Dynamic") configs for \(entity.singular) \(name) are:"
         }
-        let shown = entries.filter { entry in
-            isAll || entry.source == dynamicSource(entity.kind, isDefault: name.isEmpty)
-        }
-        return [head] + shown.map(line)
+        return [head] + selected(entries, of: entity, named: name, isAll: isAll).map(line)
+    }
+
+    /// All entries, or only those that are set dynamically on the entity itself.
+    private static func selected(
+        _ entries: [ConfigEntry], of entity: ConfigEntity, named name: String, isAll: Bool
+    ) -> [ConfigEntry] {
+        entries.filter { isAll || $0.source == dynamicSource(entity.kind, isDefault: name.isEmpty) }
     }
 
     private static func dynamicSource(

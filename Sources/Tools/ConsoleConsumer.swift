@@ -8,7 +8,7 @@ internal import Records
 /// `kafka-console-consumer`: prints the records of topics.
 enum ConsoleConsumer: Tool {
     static let name = "console-consumer"
-    static let summary = "Read data from topics and print it."
+    static let summary = "Consume records and print them to standard output."
     static let heedsInterruption = true
     static let flags = [
         Flag.bootstrapServer, Flag.zookeeper,

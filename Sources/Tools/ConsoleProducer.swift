@@ -9,7 +9,7 @@ internal import Synchronization
 /// `kafka-console-producer`: each line of standard input becomes a record.
 enum ConsoleProducer: Tool {
     static let name = "console-producer"
-    static let summary = "Read data from standard input and publish it to a topic."
+    static let summary = "Produce each line of standard input to a topic."
     static let heedsInterruption = true
     static let flags = [
         Flag.bootstrapServer, Flag.zookeeper,
@@ -17,26 +17,30 @@ enum ConsoleProducer: Tool {
         Flag(
             "command-property", .values("k=v"), "A producer property.",
             aliases: ["producer-property"]),
-        Flag("topic", .value("name"), "The topic to write to.", isRequired: true),
-        Flag("reader-property", .values("k=v"), "How lines are read.", aliases: ["property"]),
-        Flag("reader-config", .value("file"), "How lines are read, as properties."),
+        Flag("topic", .value("name"), "The topic to produce to.", isRequired: true),
+        Flag(
+            "reader-property", .values("k=v"), "A line reader property, such as parse.key=true.",
+            aliases: ["property"]),
+        Flag("reader-config", .value("file"), "A file of line reader properties."),
         Flag("line-reader", .gone(insteadUse: "--reader-property; classes are Java's"), ""),
         Flag(
             "compression-codec", .optional("codec"),
-            "none, gzip, snappy, lz4 or zstd; without a name gzip."),
+            "none, gzip, snappy, lz4 or zstd. Without a value: gzip."),
         Flag(
-            "batch-size", .value("bytes"), "A batch's size.",
+            "batch-size", .value("bytes"), "The maximum batch size (batch.size).",
             aliases: ["max-partition-memory-bytes"]),
-        Flag("sync", "Wait for each record."),
-        Flag("timeout", .value("ms"), "How long a record may wait for its batch."),
+        Flag("sync", "Wait for each acknowledgement before sending the next record."),
+        Flag("timeout", .value("ms"), "How long to wait for a batch to fill (linger.ms)."),
         Flag("request-required-acks", .value("acks"), "0, 1 or all."),
-        Flag("request-timeout-ms", .value("ms"), "How long an answer may take."),
-        Flag("max-block-ms", .value("ms"), "How long a full buffer may hold up a line."),
-        Flag("max-memory-bytes", .value("bytes"), "The buffer's size."),
-        Flag("message-send-max-retries", .value("number"), "No effect: see delivery.timeout.ms."),
-        Flag("retry-backoff-ms", .value("ms"), "Pause before a record is sent again."),
-        Flag("metadata-expiry-ms", .value("ms"), "Age at which metadata is asked for again."),
-        Flag("socket-buffer-size", .value("bytes"), "No effect: the kernel chooses."),
+        Flag("request-timeout-ms", .value("ms"), "The request timeout."),
+        Flag("max-block-ms", .value("ms"), "How long to block when the buffer is full."),
+        Flag("max-memory-bytes", .value("bytes"), "The buffer size (buffer.memory)."),
+        Flag(
+            "message-send-max-retries", .value("number"),
+            "Ignored. delivery.timeout.ms limits retries."),
+        Flag("retry-backoff-ms", .value("ms"), "The delay before a retry."),
+        Flag("metadata-expiry-ms", .value("ms"), "The metadata refresh interval."),
+        Flag("socket-buffer-size", .value("bytes"), "Ignored. The kernel sizes socket buffers."),
     ]
 
     /// Bytes read from standard input at a time.

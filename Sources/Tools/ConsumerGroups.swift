@@ -5,29 +5,41 @@ internal import Patterns
 /// `kafka-consumer-groups`: groups of consumers, what they have read and how far they are behind.
 enum ConsumerGroups: Tool {
     static let name = "consumer-groups"
-    static let summary = "List, describe, delete and reset groups of consumers."
+    static let summary = "List, describe or delete consumer groups; show lag; reset offsets."
     static let flags =
         [
             Flag.bootstrapServer, Flag.commandConfig, Flag.zookeeper,
-            Flag("timeout", .value("ms"), "How long to wait for the cluster: 30000."),
-            Flag("list", "List groups."),
-            Flag("describe", "Describe groups: what is committed, and the lag."),
-            Flag("delete", "Delete groups without members."),
-            Flag("delete-offsets", "Forget committed offsets of topics that no member reads."),
-            Flag("reset-offsets", "Set committed offsets of groups without members."),
-            Flag("remove-members", "Remove members from a classic group: ours."),
-            Flag("validate-regex", .value("regex"), "Check a pattern."),
-            Flag("group", .values("id"), "A group; may be given several times."),
-            Flag("all-groups", "All groups."),
-            Flag("offsets", "With --describe: the default."),
-            Flag("members", "With --describe: the members."),
+            Flag("timeout", .value("ms"), "How long to wait for the cluster. Default: 30000."),
+            Flag("list", "List consumer groups."),
+            Flag("describe", "Describe groups, including offsets and lag."),
+            Flag("delete", "Delete groups that have no members."),
+            Flag(
+                "delete-offsets",
+                "Delete committed offsets of topics that the group is not subscribed to."),
+            Flag("reset-offsets", "Reset the offsets of groups that have no members."),
+            Flag("remove-members", "Remove members from a classic group. Not in Kafka."),
+            Flag(
+                "validate-regex", .value("regex"),
+                "Check that a subscription pattern is valid RE2 syntax."),
+            Flag.json(with: "--list", "--describe"),
+            Flag("group", .values("id"), "A group id. Repeatable."),
+            Flag("all-groups", "Apply to all consumer groups."),
+            Flag("offsets", "With --describe: show offsets and lag. This is the default view."),
+            Flag("members", "With --describe: show the members and their assignments."),
             Flag("member", .values("id"), "With --remove-members: only this member id."),
             Flag("instance", .values("id"), "With --remove-members: only this static member."),
-            Flag("state", .optional("states"), "With --describe or --list: states."),
-            Flag("type", .optional("types"), "With --list: classic, consumer."),
-            Flag("history", "With --describe: why it rebalanced; ours."),
-            Flag("verbose", "With --describe: more columns."),
-            Flag("lag-time", "With --describe: the lag in seconds too; ours."),
+            Flag(
+                "state", .optional("states"),
+                "With --describe: show the group state. With --list: show states, or filter by them."
+            ),
+            Flag(
+                "type", .optional("types"),
+                "With --list: show types, or filter by them: classic, consumer."),
+            Flag(
+                "history", "With --describe: show recent rebalances and their causes. Not in Kafka."
+            ),
+            Flag("verbose", "With --describe: show more columns."),
+            Flag("lag-time", "With --describe: also show the lag in seconds. Not in Kafka."),
         ] + OffsetResetter.flags
 
     private static let actions = [
@@ -122,6 +134,10 @@ enum ConsumerGroups: Tool {
         let groups = try await reporting { () async throws(ClientError) in
             try await admin.listGroups(states: states, types: types)
         }.filter(Groups.isOfConsumers)
+        if arguments.isJSON {
+            host.output.json(["groups": groups])
+            return ExitCode.success
+        }
         guard arguments.has("state") || arguments.has("type") else {
             for group in groups { host.output.line(group.id) }
             return ExitCode.success

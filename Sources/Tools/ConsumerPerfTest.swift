@@ -7,7 +7,7 @@ internal import Synchronization
 /// `kafka-consumer-perf-test`: reads records as fast as they come.
 enum ConsumerPerfTest: Tool {
     static let name = "consumer-perf-test"
-    static let summary = "This tool is used to verify the consumer performance."
+    static let summary = "Measure consumer throughput."
     static let heedsInterruption = true
     static let flags = [
         Flag.bootstrapServer,

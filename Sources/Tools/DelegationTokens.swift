@@ -7,34 +7,33 @@ enum DelegationTokens: Tool {
     static let name = "delegation-tokens"
     static let summary = "Create, renew, expire or describe delegation tokens."
     static let flags = [
-        Flag(
-            "bootstrap-server", .value("host:port,..."), "Brokers to connect to.",
-            isRequired: true),
+        Flag.bootstrapServerFlag(),
         Flag(
             "command-config", .value("file"),
-            "Client properties. They must have it log in: nobody else gets tokens.",
+            "A file of client properties. Token requests require an authenticated connection.",
             isRequired: true),
-        Flag("create", "Issue a token."),
-        Flag("renew", "Have a token live on."),
-        Flag("expire", "Have a token end."),
-        Flag("describe", "List the tokens that you may see."),
+        Flag("create", "Create a token."),
+        Flag("renew", "Renew a token."),
+        Flag("expire", "Expire a token."),
+        Flag("describe", "List the tokens that you are authorized to describe."),
+        Flag.json(with: "--describe"),
         Flag(
             "owner-principal", .values("User:name"),
-            "With --create: for whom, if not for yourself. With --describe: whose; may be repeated."
+            "With --create: the owner, by default you. With --describe: filter by owner; repeatable."
         ),
         Flag(
             "renewer-principal", .values("User:name"),
-            "With --create: who may renew the token beside its owner; may be repeated."),
+            "With --create: a principal that may renew the token. Repeatable."),
         Flag(
             "max-life-time-period", .value("ms"),
-            "With --create: how long the token may be renewed; -1 for as long as the cluster lets it."
+            "With --create: the maximum lifetime. -1 uses the broker's limit."
         ),
         Flag(
             "renew-time-period", .value("ms"),
-            "With --renew: how long it lives on; -1 for as long as the cluster lets it."),
+            "With --renew: the renewal period. -1 uses the broker's default."),
         Flag(
             "expiry-time-period", .value("ms"),
-            "With --expire: when it ends, counted from now; -1 for at once."),
+            "With --expire: the time until the token expires. -1 expires it immediately."),
         Flag("hmac", .value("base64"), "With --renew and --expire: the token's HMAC."),
     ]
 
@@ -65,7 +64,7 @@ enum DelegationTokens: Tool {
         do throws(ToolFailure) {
             switch action {
             case "create": try await create(owners.first, renewers, period, admin, output)
-            case "describe": try await describe(owners, admin, output)
+            case "describe": try await describe(owners, admin, output, isJSON: arguments.isJSON)
             default: try await change(action, hmac ?? .empty, period, admin, output)
             }
         } catch {
@@ -130,14 +129,20 @@ enum DelegationTokens: Tool {
     }
 
     private static func describe(
-        _ owners: [String], _ admin: Admin, _ output: ToolOutput
+        _ owners: [String], _ admin: Admin, _ output: ToolOutput, isJSON: Bool
     ) async throws(ToolFailure) {
-        output.line(
-            owners.isEmpty
-                ? "Calling describe token operation for current user."
-                : "Calling describe token operation for owners: \(list(owners))")
+        if !isJSON {
+            output.line(
+                owners.isEmpty
+                    ? "Calling describe token operation for current user."
+                    : "Calling describe token operation for owners: \(list(owners))")
+        }
         let tokens = try await reporting { () async throws(ClientError) in
             try await admin.describeDelegationTokens(of: owners.isEmpty ? nil : owners)
+        }
+        if isJSON {
+            output.json(["tokens": tokens])
+            return
         }
         output.line("Total number of tokens : \(tokens.count)")
         for line in table(tokens) { output.line(line) }

@@ -5,7 +5,7 @@ internal import Wire
 /// `kafka-delete-records`: deletes records below given offsets.
 enum DeleteRecords: Tool {
     static let name = "delete-records"
-    static let summary = "Delete records of partitions down to given offsets."
+    static let summary = "Delete the records before a given offset in each partition."
     static let flags = [
         Flag.bootstrapServer, Flag.commandConfig, Flag.zookeeper,
         Flag(

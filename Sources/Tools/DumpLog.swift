@@ -6,7 +6,7 @@ internal import Ports
 /// `kafka-dump-log`: shows what is in a partition's files.
 enum DumpLog: Tool {
     static let name = "dump-log"
-    static let summary = "Parse a log file and dump its contents, for debugging."
+    static let summary = "Print the contents of log segments, indexes and snapshots."
     static let flags = [
         Flag("files", .value("a,b,..."), "The files.", isRequired: true),
         Flag("print-data-log", "Show keys and values."),

@@ -8,7 +8,7 @@ internal import Records
 enum EndToEndLatency: Tool {
     static let name = "e2e-latency"
     static let aliases = ["end-to-end-latency"]
-    static let summary = "Measure the time from writing a record to reading it, one at a time."
+    static let summary = "Measure the latency from producing a record to consuming it."
     static let synopsis =
         "[broker_list topic num_records producer_acks record_size [properties_file]]"
     static let positionalsMax = 6

@@ -5,7 +5,7 @@ internal import Model
 /// `kafka-features`: which levels of features the cluster has finalized, and other ones.
 enum Features: Tool {
     static let name = "features"
-    static let summary = "Describe and change the levels of features."
+    static let summary = "Describe, upgrade or downgrade feature levels."
     static let synopsis =
         "(describe | upgrade | downgrade | disable | version-mapping | feature-dependencies)"
     static let positionalsMax = 1
@@ -13,12 +13,15 @@ enum Features: Tool {
     static let helpCode: Int32 = ExitCode.success
     static let flags = [
         Flag.bootstrapServer, Flag.bootstrapController, Flag.commandConfig, Flag.zookeeper,
-        Flag("node-id", .value("id"), "Describe what this node supports."),
-        Flag("release-version", .value("version"), "All levels that go with this release."),
-        Flag("feature", .values("name=level"), "The feature, with its level where one is set."),
-        Flag("metadata", .value("version"), "Old form of --feature metadata.version."),
-        Flag("unsafe", "Lower it even if metadata is lost."),
-        Flag("dry-run", "Try it, change nothing."),
+        Flag.json(with: "describe", "version-mapping", "feature-dependencies"),
+        Flag("node-id", .value("id"), "With describe: the node to query."),
+        Flag("release-version", .value("version"), "Use the feature levels of this release."),
+        Flag(
+            "feature", .values("name=level"),
+            "A feature and its level; with disable, only the name. Repeatable."),
+        Flag("metadata", .value("version"), "Deprecated. Use --feature metadata.version=LEVEL."),
+        Flag("unsafe", "Downgrade even if metadata is lost."),
+        Flag("dry-run", "Validate the change without applying it."),
     ]
 
     /// What is asked of the cluster.
@@ -40,13 +43,9 @@ enum Features: Tool {
             for line in try Storage.dependencies(arguments) { host.output.line(line) }
             return ExitCode.success
         case let word?:
-            guard let change = Change(rawValue: word) else {
-                throw .usage(
-                    "invalid choice: '\(word)' (choose from 'describe', 'upgrade', 'downgrade', "
-                        + "'disable', 'version-mapping', 'feature-dependencies')")
-            }
+            guard let change = Change(rawValue: word) else { throw invalidSubcommand(word) }
             return try await run(change, arguments, host)
-        case nil: throw .usage("too few arguments")
+        case nil: throw invalidSubcommand(nil)
         }
     }
 }
@@ -62,9 +61,30 @@ extension Features {
         let versions = try await reporting { () async throws(ClientError) in
             try await admin.apiVersions(of: node.map { BrokerID(Int32($0)) })
         }
-        for line in lines(versions) { host.output.line(line) }
+        if arguments.isJSON {
+            host.output.json(json(versions))
+        } else {
+            for line in lines(versions) { host.output.line(line) }
+        }
         await admin.close()
         return ExitCode.success
+    }
+
+    private static func json(_ versions: NodeApiVersions) -> JSONPiece {
+        let features = versions.supportedFeatures.sorted { $0.key < $1.key }.map { name, range in
+            json(feature: name, level: versions.finalizedFeatures[name] ?? 0)
+                .merging(["supportedMinLevel": range.min, "supportedMaxLevel": range.max])
+        }
+        return ["epoch": JSONPiece.nonNegative(versions.finalizedEpoch), "features": features]
+    }
+
+    /// A feature level as `--json` prints it. Only known levels of `metadata.version` have a release name.
+    static func json(feature: String, level: Int16) -> JSONPiece {
+        let release = MetadataVersionName.text(level)
+        let isNamed = feature == FeatureName.metadataVersion && release != String(level)
+        return [
+            "name": feature, "level": level, "release": JSONPiece.text(isNamed ? release : nil),
+        ]
     }
 
     static func lines(_ versions: NodeApiVersions) -> [String] {

@@ -4,19 +4,20 @@ internal import Model
 /// `kafka-get-offsets`: where partitions begin, end, or have a record of a time.
 enum GetOffsets: Tool {
     static let name = "get-offsets"
-    static let summary = "An interactive shell for getting topic-partition offsets."
+    static let summary = "Print partition offsets: latest, earliest or by timestamp."
     static let flags = [
         Flag.bootstrapServer, Flag.commandConfig, Flag.zookeeper,
-        Flag("topic", .value("regex"), "Topics to ask for; all if left out."),
-        Flag("partitions", .value("0,1,..."), "Partitions to ask for; all if left out."),
+        Flag.json(),
+        Flag("topic", .value("regex"), "The topics to query. Default: all."),
+        Flag("partitions", .value("0,1,..."), "The partitions to query. Default: all."),
         Flag(
             "topic-partitions", .value("t:0,u:1-3,..."),
-            "Topics and partitions, instead of the two."),
+            "Topics with partitions. Replaces --topic and --partitions."),
         Flag(
             "time", .value("time"),
             "latest (default), earliest, max-timestamp, earliest-local, latest-tiered, "
                 + "earliest-pending-upload, -1 to -6, or milliseconds since 1970."),
-        Flag("exclude-internal-topics", "Leave out the cluster's own topics."),
+        Flag("exclude-internal-topics", "Exclude internal topics."),
     ]
 
     static func run(
@@ -45,6 +46,10 @@ enum GetOffsets: Tool {
         let found = try await reporting { () async throws(ClientError) in
             try await admin.listOffsets(wanted.map { (partition: $0, spec: spec) })
         }
+        if arguments.isJSON {
+            await admin.close()
+            return printJSON(found, host.output)
+        }
         for (partition, result) in found {
             switch result {
             case .success(let listed):
@@ -59,6 +64,33 @@ enum GetOffsets: Tool {
         }
         await admin.close()
         return ExitCode.success
+    }
+
+    /// Prints every partition, with a null offset if no record matches or the request failed.
+    ///
+    /// - Returns: The exit code, which is 1 if the request failed for any partition.
+    private static func printJSON(
+        _ results: [(partition: TopicPartition, result: Result<ListedOffset, ClientError>)],
+        _ output: ToolOutput
+    ) -> Int32 {
+        var code = ExitCode.success
+        var offsets: [JSONPiece] = []
+        for (partition, result) in results {
+            var listed: ListedOffset?
+            switch result {
+            case .success(let found): listed = found
+            case .failure(let error):
+                output.error("Could not get the offset of \(partition): \(error.description)")
+                code = ExitCode.failure
+            }
+            offsets.append(
+                partition.jsonValue.merging([
+                    "offset": listed?.offset, "timestamp": listed?.timestamp,
+                    "leaderEpoch": listed?.leaderEpoch,
+                ]))
+        }
+        output.json(["offsets": offsets])
+        return code
     }
 
     static func spec(_ text: String) throws(ToolFailure) -> OffsetSpec {

@@ -9,21 +9,43 @@ struct GroupDescriber {
 
     func run(_ admin: Admin, _ host: ToolHost) async throws(ToolFailure) -> Int32 {
         var isWhole = true
+        var groups: [JSONPiece] = []
         for id in try await ConsumerGroups.groups(arguments, admin).sorted() {
             do {
                 let group = try await admin.describeGroup(id, history: arguments.has("history"))
-                try await describe(group, admin, host)
+                if !arguments.isJSON {
+                    try await describe(group, admin, host)
+                } else if group.state == "Dead" {
+                    // Older brokers report an unknown group with this state instead of an error code.
+                    throw ClientError.refused(.groupIdNotFound, message: nil)
+                } else {
+                    groups.append(try await json(group, admin))
+                }
             } catch let failure as ToolFailure {
                 throw failure
             } catch ClientError.refused(.groupIdNotFound, _) {
                 // The group may have committed without ever having had a member, or be unknown.
-                host.output.line("\nError: Consumer group '\(id)' does not exist.")
+                host.output.failure(
+                    "\nError: Consumer group '\(id)' does not exist.", isJSON: arguments.isJSON)
                 isWhole = false
             } catch {
                 throw .failed("Error: \(error)")
             }
         }
+        if arguments.isJSON { host.output.json(["groups": groups]) }
         return isWhole ? ExitCode.success : ExitCode.failure
+    }
+
+    /// The selected view of a group, as `--json` prints it.
+    private func json(
+        _ group: GroupDescription, _ admin: Admin
+    ) async throws(ToolFailure) -> JSONPiece {
+        let summary = GroupJSON.consumerGroup(group)
+        if arguments.has("members") { return summary.merging(["members": group.members]) }
+        if arguments.has("history") { return summary.merging(["history": group.history]) }
+        if arguments.has("state") { return summary }
+        let offsets = try await rows(of: group, admin)
+        return summary.merging(["offsets": offsets])
     }
 
     private func describe(

@@ -4,15 +4,16 @@ internal import Model
 /// `kafka-groups`: groups of every kind.
 enum Groups: Tool {
     static let name = "groups"
-    static let summary = "List the groups of the cluster, of every kind."
+    static let summary = "List groups of all types."
     static let flags = [
         Flag.bootstrapServer, Flag.commandConfig, Flag.timeout,
         Flag("list", "List groups."),
+        Flag.json(with: "--list"),
         Flag(
             "group-type", .value("type"),
             "Only groups of this type: classic, consumer, share, streams."),
-        Flag("protocol", .value("protocol"), "Only groups whose members speak this protocol."),
-        Flag("consumer", "Only groups of consumers."),
+        Flag("protocol", .value("protocol"), "Only groups with this protocol type."),
+        Flag("consumer", "Only consumer groups."),
         Flag("share", "Only share groups."),
         Flag("streams", "Only streams groups."),
     ]
@@ -41,7 +42,11 @@ enum Groups: Tool {
             if let proto = arguments.value("protocol"), group.protocolType != proto { return false }
             return !arguments.has("consumer") || isOfConsumers(group)
         }
-        for line in table(wanted) { host.output.line(line) }
+        if arguments.isJSON {
+            host.output.json(["groups": wanted])
+        } else {
+            for line in table(wanted) { host.output.line(line) }
+        }
         return ExitCode.success
     }
 

@@ -38,7 +38,7 @@ extension Transactions {
 
     static func hanging(
         _ arguments: Arguments, _ admin: Admin
-    ) async throws(ToolFailure) -> [[String]] {
+    ) async throws(ToolFailure) -> Report {
         let scope = try HangingScope(arguments)
         let now = await admin.wallTime()
         var suspects: [Suspect] = []
@@ -57,8 +57,15 @@ extension Transactions {
             "Topic", "Partition", "ProducerId", "ProducerEpoch", "CoordinatorEpoch", "StartOffset",
             "LastTimestamp", "Duration(min)",
         ]
-        return [header]
-            + (try await unknown(suspects, admin)).map { suspect in
+        let hanging = try await unknown(suspects, admin)
+        let transactions = hanging.map { suspect -> JSONPiece in
+            let duration = now - suspect.producer.lastTimestamp
+            return suspect.partition.jsonValue.merging(suspect.producer.jsonValue)
+                .merging(["durationMs": duration.inMilliseconds])
+        }
+        let rows: [[String]] =
+            [header]
+            + hanging.map { suspect in
                 let producer = suspect.producer
                 let minutes = (now - producer.lastTimestamp).inMilliseconds / 60_000
                 return [
@@ -68,6 +75,7 @@ extension Transactions {
                     "\(producer.lastTimestamp.rawValue)", "\(minutes)",
                 ]
             }
+        return (rows, ["transactions": transactions])
     }
 
     private static func partitions(

@@ -5,7 +5,7 @@ internal import Wire
 /// `kafka-leader-election`: moves leadership to preferred replicas, or to one that is not in sync.
 enum LeaderElection: Tool {
     static let name = "leader-election"
-    static let summary = "Attempt to elect a new leader for a set of topic partitions."
+    static let summary = "Run a preferred or unclean leader election for partitions."
     static let flags = [
         Flag.bootstrapServer, Flag.bootstrapController, Flag.zookeeper,
         Flag(

@@ -4,13 +4,14 @@ internal import Model
 /// `kafka-log-dirs`: what lies in the log directories of brokers.
 enum LogDirs: Tool {
     static let name = "log-dirs"
-    static let summary = "Query brokers for the replicas in their log directories."
+    static let summary = "Show the log directories of brokers and the size of each replica."
     static let flags = [
-        Flag("bootstrap-server", .value("host:port,..."), "Servers of the cluster."),
+        Flag.bootstrapServerFlag(),
         Flag.commandConfig, Flag.zookeeper,
         Flag("describe", "Describe the log directories of the brokers."),
-        Flag("broker-list", .value("ids"), "Brokers, as in 1,2; all if left out."),
-        Flag("topic-list", .value("names"), "Topics, as in a,b; all if left out."),
+        Flag.json(with: "--describe"),
+        Flag("broker-list", .value("ids"), "The broker ids to query, such as 1,2. Default: all."),
+        Flag("topic-list", .value("names"), "The topics to show, such as a,b. Default: all."),
     ]
 
     static func run(
@@ -32,7 +33,9 @@ enum LogDirs: Tool {
                     + "Current existent brokers: \(list(known))")
         }
         let asked = wanted.isEmpty ? known : wanted
-        host.output.line("Querying brokers for log directories information")
+        if !arguments.isJSON {
+            host.output.line("Querying brokers for log directories information")
+        }
         var found: [(BrokerID, [LogDirectoryDescription])] = []
         for broker in asked {
             let directories = try await reporting { () async throws(ClientError) in
@@ -41,9 +44,33 @@ enum LogDirs: Tool {
             found.append((broker, directories))
         }
         await admin.close()
+        if arguments.isJSON {
+            host.output.json(document(found, topics: topics))
+            return ExitCode.success
+        }
         host.output.line("Received log directory information from brokers \(list(asked))")
         host.output.line(json(found, topics: topics))
         return ExitCode.success
+    }
+
+    /// The `--json` document. Unlike Kafka's format it has volume sizes and separate topic and partition fields.
+    private static func document(
+        _ brokers: [(BrokerID, [LogDirectoryDescription])], topics: Set<String>
+    ) -> JSONPiece {
+        func describe(_ directory: LogDirectoryDescription) -> JSONPiece {
+            let replicas = directory.replicas.filter {
+                topics.isEmpty || topics.contains($0.partition.topic)
+            }
+            let error: String? = directory.error == .none ? nil : directory.error.name
+            return [
+                "path": directory.path, "error": error, "totalBytes": directory.totalBytes,
+                "usableBytes": directory.usableBytes, "partitions": replicas,
+            ]
+        }
+        let described = brokers.map { broker -> JSONPiece in
+            ["id": broker.0, "logDirs": broker.1.map(describe)]
+        }
+        return ["brokers": described]
     }
 
     private static func words(_ text: String?) -> [String] {

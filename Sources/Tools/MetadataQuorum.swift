@@ -4,29 +4,31 @@ internal import Model
 /// `kafka-metadata-quorum`: who leads the metadata quorum, how far its replicas are, and who votes.
 enum MetadataQuorum: Tool {
     static let name = "metadata-quorum"
-    static let summary = "Describe the metadata quorum and change its voters."
-    static let synopsis =
-        "--bootstrap-server host:port (describe (--status | --replication) | add-controller "
-        + "| remove-controller)"
+    static let summary = "Describe the controller quorum; add or remove controllers."
+    static let synopsis = "(describe | add-controller | remove-controller)"
     static let positionalsMax = 1
     static let lastValueCounts = true
     static let helpCode: Int32 = ExitCode.success
     static let flags = [
-        Flag(
-            "bootstrap-server", .value("host:port,..."), "Brokers to connect to.", letter: "b",
-            aliases: ["broker-list"]),
+        Flag.bootstrapServerFlag(letter: "b", aliases: ["broker-list"]),
         Flag(
             "bootstrap-controller", .value("host:port,..."),
             "Controllers to connect to, instead of brokers.", letter: "C"),
         Flag.commandConfig, Flag.zookeeper,
-        Flag("status", "Show leader, epoch, voters and lag.", letter: "s"),
-        Flag("replication", "Show each replica's progress.", letter: "r"),
-        Flag("human-readable", "Show times as ago.", letter: "H", aliases: ["hr"]),
-        Flag("controller-id", .value("id"), "The controller to remove.", letter: "i"),
+        Flag("status", "With describe: show the leader, epoch, voters and lag.", letter: "s"),
         Flag(
-            "controller-directory-id", .value("id"), "Its directory id: see describe --status.",
+            "replication", "With describe: show the replication progress of each node.", letter: "r"
+        ),
+        Flag.json(with: "describe"),
+        Flag(
+            "human-readable", "With --replication: show timestamps as elapsed time.", letter: "H",
+            aliases: ["hr"]),
+        Flag("controller-id", .value("id"), "The id of the controller to remove.", letter: "i"),
+        Flag(
+            "controller-directory-id", .value("id"),
+            "The directory id of the controller to remove. See describe --status.",
             letter: "d"),
-        Flag("dry-run", "Say what would be done, and do not do it."),
+        Flag("dry-run", "Show the change without applying it."),
         Flag("unregister", .notYet(needs: "a metadata.version of Kafka 4.4"), ""),
     ]
 
@@ -41,18 +43,15 @@ enum MetadataQuorum: Tool {
         case "remove-controller":
             try await removeController(arguments, on: host)
             return ExitCode.success
-        case let other?:
-            throw .usage(
-                "invalid choice: '\(other)' (choose from 'describe', 'add-controller', "
-                    + "'remove-controller')")
-        case nil: throw .usage("too few arguments")
+        case let other: throw invalidSubcommand(other)
         }
         if arguments.has("status"), arguments.has("replication") {
             throw .failed(
                 "Only one of --status or --replication should be specified with "
                     + "describe sub-command")
         }
-        guard arguments.has("status") || arguments.has("replication") else {
+        try arguments.exclude("json", "human-readable")
+        guard arguments.has("status") || arguments.has("replication") || arguments.isJSON else {
             throw .failed(
                 "One of --status or --replication must be specified with describe "
                     + "sub-command")
@@ -64,11 +63,15 @@ enum MetadataQuorum: Tool {
         let quorum = try await reporting { () async throws(ClientError) in
             try await admin.describeQuorum()
         }
-        if arguments.has("status") {
+        if arguments.has("status") || arguments.isJSON {
             let cluster = try await reporting { () async throws(ClientError) in
                 try await admin.describeCluster()
             }
-            for line in status(quorum, clusterID: cluster.clusterID) { host.output.line(line) }
+            let lines =
+                arguments.isJSON
+                ? [json(quorum, clusterID: cluster.clusterID).rendered]
+                : status(quorum, clusterID: cluster.clusterID)
+            for line in lines { host.output.line(line) }
         } else {
             let now = await admin.wallTime()
             let isHuman = arguments.has("human-readable")
@@ -76,6 +79,35 @@ enum MetadataQuorum: Tool {
         }
         await admin.close()
         return ExitCode.success
+    }
+
+    /// The fields of both `--status` and `--replication`, as `--json` prints them.
+    static func json(_ quorum: QuorumDescription, clusterID: String) -> JSONPiece {
+        let leader = quorum.voters.first { $0.id == quorum.leaderID }
+        func lag(_ replica: QuorumReplica) -> Int64? {
+            guard let leader, replica.logEndOffset >= .zero else { return nil }
+            return leader.logEndOffset - replica.logEndOffset
+        }
+        func describe(_ replica: QuorumReplica) -> JSONPiece {
+            let endpoints = (quorum.endpoints[replica.id] ?? []).map {
+                "\($0.listener)://\(address(of: $0))"
+            }
+            return [
+                "id": replica.id, "directoryId": replica.directoryID, "endpoints": endpoints,
+                "logEndOffset": replica.logEndOffset, "lag": lag(replica),
+                "lastFetchTimestamp": replica.lastFetch,
+                "lastCaughtUpTimestamp": replica.lastCaughtUp,
+            ]
+        }
+        let lags = quorum.voters.compactMap(lag)
+        let maxLag = lags.count == quorum.voters.count ? lags.max() : nil
+        return [
+            "clusterId": clusterID, "leaderId": quorum.leaderID,
+            "leaderEpoch": quorum.leaderEpoch.rawValue, "highWatermark": quorum.highWatermark,
+            "maxFollowerLag": maxLag,
+            "maxFollowerLagTimeMs": JSONPiece.nonNegative(lagTime(quorum, leader)),
+            "voters": quorum.voters.map(describe), "observers": quorum.observers.map(describe),
+        ]
     }
 
     // MARK: Lines

@@ -5,19 +5,25 @@ internal import Model
 /// would set.
 struct OffsetResetter {
     static let flags = [
-        Flag("topic", .values("topic[:0,1]"), "Topics, or partitions of one."),
-        Flag("all-topics", "All topics the group has offsets of."),
-        Flag("to-earliest", "To the oldest record."),
-        Flag("to-latest", "To the end."),
-        Flag("to-current", "To what is committed now."),
-        Flag("to-offset", .value("offset"), "To this offset."),
-        Flag("shift-by", .value("n"), "By so many records, back if negative."),
-        Flag("to-datetime", .value("time"), "To a time: YYYY-MM-DDThh:mm:ss.sss"),
-        Flag("by-duration", .value("duration"), "To so long ago: PnDTnHnMnS"),
-        Flag("from-file", .value("file"), "As a file of --export says."),
-        Flag("dry-run", "Only show what would be set: the default."),
-        Flag("execute", "Set it."),
-        Flag("export", "Print as csv."),
+        Flag("topic", .values("topic[:0,1]"), "A topic, optionally with partitions. Repeatable."),
+        Flag("all-topics", "Apply to all topics for which the group has offsets."),
+        Flag("to-earliest", "Reset to the earliest offset."),
+        Flag("to-latest", "Reset to the latest offset."),
+        Flag("to-current", "Reset to the current offset."),
+        Flag("to-offset", .value("offset"), "Reset to this offset."),
+        Flag("shift-by", .value("n"), "Shift the current offset by n, which may be negative."),
+        Flag(
+            "to-datetime", .value("time"),
+            "Reset to the offset at this time: YYYY-MM-DDThh:mm:ss.sss"),
+        Flag(
+            "by-duration", .value("duration"),
+            "Reset to the offset at this duration before now: PnDTnHnMnS"),
+        Flag(
+            "from-file", .value("file"),
+            "Reset to the offsets in a CSV file, as written by --export."),
+        Flag("dry-run", "Show the new offsets without applying them. This is the default."),
+        Flag("execute", "Apply the new offsets."),
+        Flag("export", "Print the new offsets as CSV."),
     ]
 
     /// Where to go.

@@ -6,7 +6,7 @@ internal import Ports
 /// `kafka-producer-perf-test`: writes records as fast as they go, or at a given rate.
 enum ProducerPerfTest: Tool {
     static let name = "producer-perf-test"
-    static let summary = "This tool is used to verify the producer performance."
+    static let summary = "Measure producer throughput and latency."
     static let lastValueCounts = true
     static let flags = [
         Flag.bootstrapServer,

@@ -71,14 +71,26 @@ enum QuotaConfigs {
         return found.enumerated().map { ($1, $0 < names.count ? names[$0] : nil) }
     }
 
-    static func describe(_ subject: Subject, _ admin: Admin) async throws(ToolFailure) -> [String] {
+    static func describe(_ subject: Subject, _ admin: Admin) async throws(ToolFailure) -> [(
+        entity: [QuotaEntityPart], limits: [(String, Double)]
+    )] {
         let filter = subject.map { row, name in
             (kind: row.kind, match: name.map { .exactly($0.isEmpty ? nil : $0) } ?? QuotaMatch.any)
         }
-        let found = try await reporting { () async throws(ClientError) in
+        return try await reporting { () async throws(ClientError) in
             try await admin.describeQuotas(filter, isStrict: true)
         }
-        return found.map(line)
+    }
+
+    /// The quotas of one entity as `--json` prints them. A null name stands for the default entity.
+    static func json(_ entity: [QuotaEntityPart], _ limits: [(String, Double)]) -> JSONPiece {
+        var parts: [JSONPiece] = []
+        for row in rows {
+            guard let part = entity.first(where: { $0.kind == row.kind }) else { continue }
+            parts.append(["entityType": row.plural, "entityName": part.name])
+        }
+        let configs = limits.map { limit -> JSONPiece in ["name": limit.0, "value": limit.1] }
+        return ["entity": parts, "configs": configs]
     }
 
     static func line(

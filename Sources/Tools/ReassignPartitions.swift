@@ -4,27 +4,36 @@ internal import Model
 /// `kafka-reassign-partitions`: moves replicas between brokers, and between the log directories of a broker.
 enum ReassignPartitions: Tool {
     static let name = "reassign-partitions"
-    static let summary = "Move replicas of partitions between brokers and log directories."
+    static let summary = "Move partition replicas between brokers or log directories."
     static let flags = [
-        Flag("bootstrap-server", .value("host:port,..."), "Brokers to connect to."),
+        Flag.bootstrapServerFlag(),
         Flag.bootstrapController, Flag.commandConfig, Flag.zookeeper,
-        Flag("generate", "Propose where replicas of topics may lie on a list of brokers."),
-        Flag("execute", "Begin the moves of a file."),
-        Flag("verify", "Tell how far the moves of a file are; when done, take throttles away."),
-        Flag("cancel", "End the moves of a file and go back."),
-        Flag("list", "List all moves under way."),
-        Flag("reassignment-json-file", .value("file"), "The moves."),
-        Flag("topics-to-move-json-file", .value("file"), "The topics to propose moves for."),
-        Flag("broker-list", .value("ids"), "The brokers to move them to, as in 0,1,2."),
-        Flag("disable-rack-aware", "Propose without regard to racks."),
-        Flag("throttle", .value("bytes/s"), "The most that moves between brokers may take."),
+        Flag("generate", "Propose a reassignment of topics to the given brokers."),
+        Flag("execute", "Start the reassignment in --reassignment-json-file."),
+        Flag(
+            "verify",
+            "Check the progress of a reassignment, and remove throttles if it is complete."),
+        Flag("cancel", "Cancel a reassignment and restore the original replicas."),
+        Flag("list", "List active reassignments."),
+        Flag.json(with: "--list"),
+        Flag("reassignment-json-file", .value("file"), "The reassignment plan."),
+        Flag(
+            "topics-to-move-json-file", .value("file"), "With --generate: the topics to reassign."),
+        Flag(
+            "broker-list", .value("ids"), "With --generate: the target broker ids, such as 0,1,2."),
+        Flag("disable-rack-aware", "With --generate: ignore racks."),
+        Flag("throttle", .value("bytes/s"), "The rate limit for moving replicas between brokers."),
         Flag(
             "replica-alter-log-dirs-throttle", .value("bytes/s"),
-            "The most that moves between log directories may take."),
-        Flag("additional", "Begin although others are under way."),
-        Flag("timeout", .value("ms"), "How long to wait for replicas to be there, 10000."),
-        Flag("preserve-throttles", "Leave throttles as they are."),
-        Flag("disallow-replication-factor-change", "Refuse moves that change the factor."),
+            "The rate limit for moving replicas between log directories."),
+        Flag("additional", "Start even if other reassignments are active."),
+        Flag(
+            "timeout", .value("ms"),
+            "How long to wait for log directory moves to start. Default: 10000."),
+        Flag("preserve-throttles", "Do not change throttles."),
+        Flag(
+            "disallow-replication-factor-change", "Reject a plan that changes a replication factor."
+        ),
     ]
 
     static func run(
@@ -40,7 +49,11 @@ enum ReassignPartitions: Tool {
                 try await admin.listReassignments()
             }
             await admin.close()
-            for line in lines(ongoing) { host.output.line(line) }
+            if arguments.isJSON {
+                host.output.json(["reassignments": ongoing])
+            } else {
+                for line in lines(ongoing) { host.output.line(line) }
+            }
             return ExitCode.success
         }
         let path = try arguments.required("reassignment-json-file")

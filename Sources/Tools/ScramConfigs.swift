@@ -22,13 +22,12 @@ enum ScramConfigs {
 
     static func describe(
         _ subject: QuotaConfigs.Subject, _ admin: Admin
-    ) async throws(ToolFailure) -> [String] {
+    ) async throws(ToolFailure) -> [(user: String, credentials: [ScramCredentialInfo])] {
         guard subject.map(\.row.kind) == [.user], subject[0].name != "" else { return [] }
         let users = subject[0].name.map { [$0] }
-        let found = try await reporting { () async throws(ClientError) in
+        return try await reporting { () async throws(ClientError) in
             try await admin.describeScramCredentials(of: users)
         }
-        return found.map { line($0, $1) }
     }
 
     static func line(_ user: String, _ credentials: [ScramCredentialInfo]) -> String {

@@ -7,7 +7,7 @@ internal import Ports
 /// `kafka-server-stop`: asks the nodes on this machine to shut down in order.
 enum ServerStop: Tool {
     static let name = "server-stop"
-    static let summary = "Ask nodes on this machine to shut down: all, those of a role, or one."
+    static let summary = "Stop nodes on this machine: all, by role or by id."
     static let helpCode = ExitCode.success
     static let flags = [
         Flag("process-role", .value("role"), "Only nodes with this role: broker or controller."),

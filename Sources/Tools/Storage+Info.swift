@@ -32,6 +32,14 @@ extension Storage {
         }
         problems += conflicts(found, node)
         let output = host.output
+        if arguments.isJSON {
+            let described = directories.map { path in
+                json(path, found.first { $0.directory == path }?.properties)
+            }
+            output.json(["logDirs": described, "problems": problems])
+            for problem in problems { output.error(problem) }
+            return problems.isEmpty ? ExitCode.success : ExitCode.failure
+        }
         if !directories.isEmpty {
             output.line(directories.count == 1 ? "Found log directory:" : "Found log directories:")
             for directory in directories { output.line("  \(directory)") }
@@ -46,6 +54,14 @@ extension Storage {
         for problem in problems { output.line("  \(problem)") }
         output.line()
         return ExitCode.failure
+    }
+
+    /// A log directory as `--json` prints it. `properties` is nil if `meta.properties` is missing or unreadable.
+    private static func json(_ path: String, _ properties: MetaProperties?) -> JSONPiece {
+        [
+            "path": path, "clusterId": properties?.clusterID, "nodeId": properties?.nodeID,
+            "directoryId": properties?.directoryID, "version": properties?.version,
+        ]
     }
 
     private static func conflicts(

@@ -90,25 +90,32 @@ extension Storage {
 
     static func versionMapping(_ arguments: Arguments) throws(ToolFailure) -> [String] {
         let release = try release(arguments)
-        var lines = [
-            "metadata.version=\(release) (\(MetadataVersionName.text(release)))",
-            "kraft.version=1",
+        var levels: [(name: String, level: Int16)] = [
+            (FeatureName.metadataVersion, release), (FeatureName.kraftVersion, 1),
         ]
-        for (name, level) in BootstrapRecords.levels(at: MetadataVersion(release))
-        where name != FeatureName.metadataVersion { lines.append("\(name)=\(level)") }
-        return lines
+        levels += BootstrapRecords.levels(at: MetadataVersion(release)).filter {
+            $0.name != FeatureName.metadataVersion
+        }
+        guard arguments.isJSON else { return levels.map { label($0.name, $0.level) } }
+        let features = levels.map { Features.json(feature: $0.name, level: $0.level) }
+        let document: JSONPiece = ["features": features]
+        return [document.rendered]
     }
 
     static func dependencies(_ arguments: Arguments) throws(ToolFailure) -> [String] {
         let wanted = arguments.values("feature")
         guard !wanted.isEmpty else { throw .usage("argument --feature/-f is required") }
         var lines: [String] = []
+        var features: [JSONPiece] = []
         for text in wanted {
             let (name, level) = try feature(text)
             guard BootstrapRecords.finalizable.contains(where: { $0.name == name }) else {
                 throw .failed("Unknown feature: \(name)")
             }
             let needed = FeatureName.dependencies(of: name, at: level)
+            let dependencies = needed.map { Features.json(feature: $0.feature, level: $0.level) }
+            features.append(
+                Features.json(feature: name, level: level).merging(["dependencies": dependencies]))
             if needed.isEmpty {
                 lines.append("\(label(name, level)) has no dependencies.")
             } else {
@@ -116,7 +123,8 @@ extension Storage {
                 lines += needed.map { "    \(label($0.feature, $0.level))" }
             }
         }
-        return lines
+        let document: JSONPiece = ["features": features]
+        return arguments.isJSON ? [document.rendered] : lines
     }
 
     private static func label(_ feature: String, _ level: Int16) -> String {

@@ -9,27 +9,33 @@ internal import Ports
 /// `kafka-storage`: prepares and describes a node's directories. It reads the server's own file.
 enum Storage: Tool {
     static let name = "storage"
-    static let summary = "Prepare and describe the directories of a node."
+    static let summary = "Format or inspect the log directories of a node."
     static let synopsis = "(info | format | version-mapping | feature-dependencies | random-uuid)"
     static let positionalsMax = 1
     static let lastValueCounts = true
     static let helpCode: Int32 = ExitCode.success
     static let flags = [
         Flag("config", .value("file"), "The node's server.properties.", letter: "c"),
-        Flag("cluster-id", .value("id"), "The cluster's id: see random-uuid.", letter: "t"),
-        Flag("standalone", "This controller alone is the quorum.", letter: "s"),
+        Flag.json(with: "info", "version-mapping", "feature-dependencies"),
+        Flag(
+            "cluster-id", .value("id"), "The cluster id. The random-uuid subcommand generates one.",
+            letter: "t"),
+        Flag("standalone", "Make this controller the only initial voter.", letter: "s"),
         Flag(
             "initial-controllers", .value("id@host:port:dirid,..."),
-            "The quorum's first voters.", letter: "I"),
+            "The initial voters of the quorum.", letter: "I"),
         Flag(
-            "no-initial-controllers", "The quorum is formed elsewhere, or by configuration.",
+            "no-initial-controllers",
+            "Write no initial voters. The node joins an existing or static quorum.",
             letter: "N"),
-        Flag("ignore-formatted", "Leave directories alone that are formatted.", letter: "g"),
-        Flag("release-version", .value("version"), "Begin at this release's levels.", letter: "r"),
-        Flag("feature", .values("name=level"), "Begin at this level.", letter: "f"),
+        Flag("ignore-formatted", "Skip directories that are already formatted.", letter: "g"),
+        Flag(
+            "release-version", .value("version"), "Use the feature levels of this release.",
+            letter: "r"),
+        Flag("feature", .values("name=level"), "A feature and its level. Repeatable.", letter: "f"),
         Flag(
             "add-scram", .values("mechanism=[name=...,password=...]"),
-            "A user that can log in from the first start on.", letter: "S"),
+            "A SCRAM credential to add to the initial metadata. Repeatable.", letter: "S"),
     ]
 
     static func run(
@@ -51,12 +57,7 @@ enum Storage: Tool {
         case "feature-dependencies":
             for line in try dependencies(arguments) { host.output.line(line) }
             return ExitCode.success
-        case let other?:
-            throw .usage(
-                "invalid choice: '\(other)' (choose from 'info', 'format', "
-                    + "'version-mapping', 'feature-dependencies', 'random-uuid')")
-        case nil:
-            throw .usage("too few arguments")
+        case let other: throw invalidSubcommand(other)
         }
     }
 

@@ -34,6 +34,37 @@ extension Tool {
     static var helpCode: Int32 { ExitCode.failure }
     static var heedsInterruption: Bool { false }
 
+    /// The subcommands that the synopsis lists.
+    static var subcommands: [String] {
+        ToolPage(name: name, summary: summary, synopsis: synopsis, flags: [], scripts: [])
+            .subcommands
+    }
+
+    /// The error for a subcommand that is missing (nil) or unknown.
+    static func invalidSubcommand(_ word: String?) -> ToolFailure {
+        let choices = "(choose from \(subcommands.map { "'\($0)'" }.joined(separator: ", ")))"
+        guard let word else {
+            return .usage("too few arguments: a subcommand is required \(choices)")
+        }
+        return .usage(
+            "invalid choice: '\(word)' \(choices)" + Suggestion.line(for: word, among: subcommands))
+    }
+
+    /// Throws a usage error if a flag such as `--json` is given without one of the actions that accept it.
+    static func checkActions(_ arguments: Arguments) throws(ToolFailure) {
+        let subcommand = arguments.positionals.first
+        // The tool rejects an unknown subcommand itself, with a more useful message.
+        if let subcommand, !subcommands.isEmpty, !subcommands.contains(subcommand) { return }
+        let given = arguments.order.map { "--\($0)" } + arguments.positionals.prefix(1)
+        for flag in flags where arguments.has(flag.name) && !flag.actions.isEmpty {
+            guard flag.actions.contains(where: { given.contains($0) }) else {
+                throw .usage(
+                    "Option --\(flag.name) can only be used with "
+                        + "\(Suggestion.alternatives(flag.actions)).")
+            }
+        }
+    }
+
     /// What `--help` prints.
     static func help() -> String {
         var lines = [

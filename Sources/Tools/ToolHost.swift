@@ -96,29 +96,19 @@ public struct ToolHost: Sendable {
         let isController = arguments.has("bootstrap-controller")
         let name = isController ? "bootstrap-controller" : flag
         let properties = try clientProperties(arguments)
-        guard let text = arguments.value(name) ?? properties["bootstrap.servers"] else {
-            throw .usage("Missing required argument \"[\(name)]\"")
+        let servers = try BootstrapServers.resolve(
+            flag: arguments.value(name), properties: properties)
+        var configuration = ClientConfiguration(bootstrapServers: servers)
+        configuration.endpointType = isController ? .controllers : .brokers
+        if let clientID { configuration.clientID = clientID }
+        try configuration.apply(properties)
+        let security = try securityProtocol(properties)
+        configuration.tls = try encryption(security, properties)
+        configuration.credentials = try credentials(security, properties)
+        if let limit = try arguments.number("timeout-ms", in: 1...Int64(Int32.max)) {
+            configuration.operationTimeout = .milliseconds(limit)
         }
-        do {
-            var configuration = ClientConfiguration(
-                bootstrapServers: try ServerAddress.list(text))
-            configuration.endpointType = isController ? .controllers : .brokers
-            if let clientID { configuration.clientID = clientID }
-            try configuration.apply(properties)
-            let security = try securityProtocol(properties)
-            configuration.tls = try encryption(security, properties)
-            configuration.credentials = try credentials(security, properties)
-            if let limit = try arguments.number("timeout-ms", in: 1...Int64(Int32.max)) {
-                configuration.operationTimeout = .milliseconds(limit)
-            }
-            return configuration
-        } catch let error as ClientError {
-            throw .failed(error.description)
-        } catch let failure as ToolFailure {
-            throw failure
-        } catch {
-            throw .failed("\(error)")
-        }
+        return configuration
     }
 
     /// Properties of the file and of single `--command-property` flags, the latter last.

@@ -2,20 +2,52 @@ internal import Platform
 
 /// All tools by name: Kafka's, as `martlet topics …` or, by a link of that name, `kafka-topics.sh …`.
 public enum Tools {
-    static let all: [any Tool.Type] = [
-        Topics.self, Configs.self, ConsoleProducer.self, ConsoleConsumer.self, MetadataQuorum.self,
-        Features.self, BrokerApiVersions.self, GetOffsets.self, LeaderElection.self, DumpLog.self,
-        Storage.self, ConsumerGroups.self, Groups.self, ClientMetrics.self, Transactions.self,
-        Acls.self, DelegationTokens.self,
-        ProducerPerfTest.self,
-        ConsumerPerfTest.self, LogDirs.self, ReassignPartitions.self,
-        DeleteRecords.self, ClusterTool.self, VerifiableProducer.self, VerifiableConsumer.self,
-        ShareGroups.self, ConsoleShareConsumer.self, ShareConsumerPerfTest.self,
-        VerifiableShareConsumer.self,
-        EndToEndLatency.self, Verify.self, Doctor.self, MetadataShell.self, ServerStart.self,
-        ServerStop.self, StreamsApplicationReset.self, StreamsGroups.self, Jmx.self, Up.self,
-        Reference.self, ContainerStart.self,
+    /// The tools, grouped by task in the order of `martlet help`. To add a tool, add it to one section.
+    static let sections: [(title: String, tools: [any Tool.Type])] = [
+        (
+            "Run a cluster",
+            [Up.self, ServerStart.self, ServerStop.self, Storage.self, ContainerStart.self]
+        ),
+        (
+            "Check a cluster",
+            [
+                Doctor.self, ClusterTool.self, MetadataQuorum.self, LogDirs.self,
+                BrokerApiVersions.self, Jmx.self,
+            ]
+        ),
+        (
+            "Manage topics and configuration",
+            [Topics.self, Configs.self, GetOffsets.self, DeleteRecords.self, ClientMetrics.self]
+        ),
+        (
+            "Produce and consume",
+            [ConsoleProducer.self, ConsoleConsumer.self, ConsoleShareConsumer.self]
+        ),
+        (
+            "Manage groups and transactions",
+            [
+                ConsumerGroups.self, ShareGroups.self, StreamsGroups.self, Groups.self,
+                StreamsApplicationReset.self, Transactions.self,
+            ]
+        ),
+        (
+            "Move partitions and upgrade",
+            [ReassignPartitions.self, LeaderElection.self, Features.self]
+        ),
+        ("Control access", [Acls.self, DelegationTokens.self]),
+        ("Inspect stored data", [DumpLog.self, MetadataShell.self, Verify.self]),
+        (
+            "Benchmark and test",
+            [
+                ProducerPerfTest.self, ConsumerPerfTest.self, ShareConsumerPerfTest.self,
+                EndToEndLatency.self, VerifiableProducer.self, VerifiableConsumer.self,
+                VerifiableShareConsumer.self,
+            ]
+        ),
+        ("Get help", [Reference.self]),
     ]
+
+    static let all: [any Tool.Type] = sections.flatMap { $0.tools }
 
     /// What every tool takes.
     static let commonFlags = [
@@ -78,6 +110,7 @@ public enum Tools {
                 host.output.line(kafkaVersion)
                 return ExitCode.success
             }
+            try tool.checkActions(arguments)
             for (old, new) in arguments.outdated {
                 host.output.error("Option \(old) is deprecated and may go; use \(new) instead.")
             }
@@ -86,7 +119,7 @@ public enum Tools {
             switch error {
             case .usage(let reason):
                 host.output.error(reason)
-                host.output.error(tool.help())
+                host.output.error("Run 'martlet help \(tool.name)' to list the flags.")
                 return ExitCode.failure
             case .failed(let sentence):
                 host.output.error(sentence)
@@ -120,7 +153,8 @@ public enum Tools {
 
     private static func unknown(_ name: String, on host: ToolHost) -> Int32 {
         host.output.error(
-            JavaProgram.named(name)?.answer ?? "'\(name)' is not a tool." + nearest(to: name))
+            JavaProgram.named(name)?.answer ?? "'\(name)' is not a tool." + suggestion(for: name)
+                + "\nRun 'martlet help' to list the tools.")
         return ExitCode.failure
     }
 
@@ -134,16 +168,26 @@ public enum Tools {
         return ExitCode.success
     }
 
+    /// The text of `martlet help`. Only the lines of tools are indented: `make install` reads the names from them.
     static func overview() -> String {
+        let width = (all.map { $0.name.count }.max() ?? 0) + 2
+        func row(_ name: String, _ summary: String) -> String {
+            "  \(Format.left(name, width))\(summary)"
+        }
         var lines = [
-            "martlet \(version): Apache Kafka's cluster in one program (speaks Kafka \(kafkaVersion)).",
-            "", "usage: martlet TOOL [flags]", "",
+            "martlet \(version): a broker and tools compatible with Apache Kafka \(kafkaVersion).",
+            "", "usage: martlet TOOL [flags]",
         ]
-        var rows = all.map { (name: $0.name, summary: $0.summary) }
-        rows.append((name: "version", summary: "Print the version."))
-        rows.append((name: "help", summary: "Print this text, or a tool's: help TOOL"))
-        let width = (rows.map(\.name.count).max() ?? 0) + 2
-        for row in rows { lines.append("  \(Format.left(row.name, width))\(row.summary)") }
+        for section in sections {
+            lines += ["", "\(section.title):"] + section.tools.map { row($0.name, $0.summary) }
+        }
+        lines += [
+            row("version", "Print the version."),
+            row("help", "Print this text. 'martlet help TOOL' lists the flags of a tool."), "",
+            "Without --bootstrap-server, tools connect to $\(BootstrapServers.variable), then "
+                + "\(BootstrapServers.fallback).",
+            "List and describe commands take --json.",
+        ]
         return lines.joined(separator: "\n")
     }
 
@@ -152,10 +196,12 @@ public enum Tools {
         all.flatMap { $0.scripts } + JavaProgram.all.map(\.script) + ["kafka-run-class.sh"]
     }
 
-    private static func nearest(to name: String) -> String {
+    /// Suggests similar tool names. `name` may be written like a Kafka script or like a flag.
+    static func suggestion(for name: String) -> String {
+        var word = name.drop { $0 == "-" }
+        if word.hasPrefix("kafka-") { word = word.dropFirst("kafka-".count) }
+        if word.hasSuffix(".sh") { word = word.dropLast(".sh".count) }
         let known = all.flatMap { [$0.name] + $0.aliases } + ["version", "help"]
-        let similar = known.filter { $0.hasPrefix(name.prefix(3)) || $0.hasSuffix(name) }
-        guard !similar.isEmpty else { return " See martlet help." }
-        return " Did you mean \(similar.joined(separator: ", "))?"
+        return Suggestion.line(for: String(word), among: known)
     }
 }

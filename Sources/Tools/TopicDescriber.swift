@@ -32,14 +32,18 @@ struct TopicDescriber {
 
     func run(_ admin: Admin, _ host: ToolHost) async throws(ToolFailure) {
         let names = try await names(admin)
-        guard !names.isEmpty else { return }
+        guard !names.isEmpty else {
+            if arguments.isJSON { host.output.json(["topics": JSONPiece.list([])]) }
+            return
+        }
         let described = try await reporting { () async throws(ClientError) in
             try await admin.describeTopics(names, partitionsPerAnswer: partitionsPerAnswer)
         }
         let moves = await reassignments(admin, host.output)
         let needsConfigs =
             arguments.has("under-min-isr-partitions")
-            || arguments.has("at-min-isr-partitions") || showsTopics
+            || arguments.has("at-min-isr-partitions") || showsTopics || arguments.isJSON
+        var topics: [JSONPiece] = []
         for (name, result) in described {
             let topic: TopicDescription
             switch result {
@@ -48,8 +52,13 @@ struct TopicDescriber {
             case .failure(let error): throw .failed("\(name): \(error.description)")
             }
             let configs = needsConfigs ? try await configs(of: name, admin) : []
-            print(topic, configs, moves, host.output)
+            if !arguments.isJSON {
+                print(topic, configs, moves, host.output)
+            } else if let selected = json(topic, configs, moves) {
+                topics.append(selected)
+            }
         }
+        if arguments.isJSON { host.output.json(["topics": topics]) }
     }
 
     /// Topics are also shown while there is no controller, who alone knows what moves.
@@ -108,14 +117,52 @@ struct TopicDescriber {
             return
         }
         if showsTopics { output.line(Self.topicLine(topic, own, moves)) }
+        for partition in selectedPartitions(of: topic, configs, moves) {
+            let move = moves[TopicPartition(topic.name, partition.partition)]
+            output.line(Self.partitionLine(partition, of: topic.name, move))
+        }
+    }
+
+    /// The partitions that pass the filter flags.
+    private func selectedPartitions(
+        of topic: TopicDescription, _ configs: [ConfigEntry],
+        _ moves: [TopicPartition: OngoingReassignment]
+    ) -> [PartitionDescription] {
         let minimum =
             configs.first { $0.name == "min.insync.replicas" }
             .flatMap { $0.value.flatMap { Int($0) } } ?? 1
-        for partition in topic.partitions {
-            let move = moves[TopicPartition(topic.name, partition.partition)]
-            guard isWanted(partition, move, minInSync: minimum) else { continue }
-            output.line(Self.partitionLine(partition, of: topic.name, move))
+        return topic.partitions.filter {
+            isWanted($0, moves[TopicPartition(topic.name, $0.partition)], minInSync: minimum)
         }
+    }
+
+    /// The topic as `--json` prints it, or nil if the filter flags exclude it.
+    private func json(
+        _ topic: TopicDescription, _ configs: [ConfigEntry],
+        _ moves: [TopicPartition: OngoingReassignment]
+    ) -> JSONPiece? {
+        let overrides = configs.filter { $0.source != .defaultValue }
+        if arguments.has("topics-with-overrides"), overrides.isEmpty { return nil }
+        let partitions = selectedPartitions(of: topic, configs, moves).map {
+            partition -> JSONPiece in
+            let move = moves[TopicPartition(topic.name, partition.partition)]
+            return [
+                "partition": partition.partition, "leader": partition.leader,
+                "leaderEpoch": partition.leaderEpoch, "replicas": partition.replicas,
+                "isr": partition.inSyncReplicas, "offlineReplicas": partition.offlineReplicas,
+                "elr": partition.eligibleLeaders,
+                "lastKnownElr": partition.lastKnownEligibleLeaders,
+                "addingReplicas": move?.adding, "removingReplicas": move?.removing,
+            ]
+        }
+        guard showsTopics || !partitions.isEmpty else { return nil }
+        let factor = topic.partitions.first.map {
+            Self.factor($0, moves[TopicPartition(topic.name, $0.partition)])
+        }
+        return Topics.json(topic).merging([
+            "partitionCount": topic.partitions.count, "replicationFactor": factor,
+            "configs": overrides, "partitions": partitions,
+        ])
     }
 
     func isWanted(

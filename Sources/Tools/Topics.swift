@@ -4,33 +4,41 @@ internal import Model
 /// `kafka-topics`: makes, lists, describes, alters and removes topics.
 enum Topics: Tool {
     static let name = "topics"
-    static let summary = "Create, delete, describe, or change a topic."
+    static let summary = "Create, list, describe, alter or delete topics."
     static let flags = [
         Flag.bootstrapServer, Flag.commandConfig, Flag.zookeeper,
-        Flag("list", "List all topics."),
-        Flag("create", "Make a topic."),
-        Flag("delete", "Remove topics."),
-        Flag("alter", "Raise the number of partitions."),
-        Flag("describe", "Show details of topics."),
-        Flag("topic", .value("name"), "The topic; a regular expression except with --create."),
-        Flag("topic-id", .value("id"), "Describe the topic of this id."),
-        Flag("partitions", .value("number"), "How many partitions."),
-        Flag("replication-factor", .value("number"), "How many replicas of each partition."),
+        Flag("list", "List topics."),
+        Flag("create", "Create a topic."),
+        Flag("delete", "Delete topics."),
+        Flag("alter", "Increase the partition count."),
+        Flag("describe", "Show the partitions, leaders, replicas and configuration of topics."),
+        Flag.json(with: "--list", "--describe"),
+        Flag(
+            "topic", .value("name"), "The topic name. Except with --create, a regular expression."),
+        Flag("topic-id", .value("id"), "With --describe: the topic id."),
+        Flag("partitions", .value("number"), "The partition count."),
+        Flag("replication-factor", .value("number"), "The number of replicas of each partition."),
         Flag(
             "replica-assignment", .value("0:1,1:2,..."),
-            "Brokers of each partition, instead of the two numbers."),
-        Flag("config", .values("name=value"), "A setting of the topic being made."),
+            "The broker ids for each partition. Replaces --partitions and --replication-factor."),
+        Flag("config", .values("name=value"), "With --create: a topic configuration. Repeatable."),
         Flag("delete-config", .gone(insteadUse: "the tool configs, --delete-config"), ""),
-        Flag("if-exists", "No failure if the topic is missing."),
-        Flag("if-not-exists", "No failure if the topic is there."),
-        Flag("exclude-internal", "Leave out the cluster's own topics."),
-        Flag("under-replicated-partitions", "Describe only partitions with lagging replicas."),
+        Flag("if-exists", "Do not fail if the topic does not exist."),
+        Flag("if-not-exists", "Do not fail if the topic already exists."),
+        Flag("exclude-internal", "Exclude internal topics."),
+        Flag("under-replicated-partitions", "Describe only under-replicated partitions."),
         Flag("unavailable-partitions", "Describe only partitions without a leader."),
-        Flag("under-min-isr-partitions", "Describe only those below min.insync.replicas."),
-        Flag("at-min-isr-partitions", "Describe only those at min.insync.replicas."),
-        Flag("topics-with-overrides", "Describe only topics with settings of their own."),
-        Flag("partition-size-limit-per-response", .value("number"), "Partitions per answer."),
-        Flag("force", "No effect; kept for scripts."),
+        Flag(
+            "under-min-isr-partitions",
+            "Describe only partitions whose ISR is smaller than min.insync.replicas."),
+        Flag(
+            "at-min-isr-partitions",
+            "Describe only partitions whose ISR size equals min.insync.replicas."),
+        Flag("topics-with-overrides", "Describe only topics with configuration overrides."),
+        Flag(
+            "partition-size-limit-per-response", .value("number"),
+            "The maximum number of partitions in one response. Default: 2000."),
+        Flag("force", "Ignored. Accepted for compatibility."),
     ]
 
     static func run(
@@ -54,7 +62,8 @@ enum Topics: Tool {
             await admin.close()
             guard case .failed(let reason) = error else { throw error }
             // Scripts look for it where Kafka's tool says it.
-            host.output.line("Error while executing topic command : \(reason)")
+            host.output.failure(
+                "Error while executing topic command : \(reason)", isJSON: arguments.isJSON)
             throw .exit(ExitCode.failure)
         }
         await admin.close()
@@ -90,8 +99,17 @@ enum Topics: Tool {
     private static func list(
         _ arguments: Arguments, _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) {
-        let names = try await matching(arguments, admin).map(\.name)
-        host.output.line(names.joined(separator: "\n"))
+        let topics = try await matching(arguments, admin)
+        if arguments.isJSON {
+            host.output.json(["topics": topics.map(json)])
+        } else {
+            host.output.line(topics.map(\.name).joined(separator: "\n"))
+        }
+    }
+
+    /// The fields of a topic that both `--list` and `--describe` print.
+    static func json(_ topic: TopicDescription) -> JSONPiece {
+        ["name": topic.name, "topicId": topic.id, "isInternal": topic.isInternal]
     }
 
     /// The topics that the flags select, ascending.

@@ -4,68 +4,73 @@ internal import Model
 /// `kafka-transactions`: transactional ids, the producers of partitions, and transactions that nobody ends (KIP-664).
 enum Transactions: Tool {
     static let name = "transactions"
-    static let summary = "List and describe transactions, find those that hang, and abort them."
+    static let summary = "List, describe or abort transactions; find hanging ones."
     static let synopsis =
-        "--bootstrap-server host:port (list | describe | describe-producers | find-hanging | abort "
+        "(list | describe | describe-producers | find-hanging | abort "
         + "| forceTerminateTransaction)"
     static let positionalsMax = 1
     static let lastValueCounts = true
     static let helpCode: Int32 = ExitCode.success
     static let flags = [
         Flag.bootstrapServer, Flag.commandConfig,
+        Flag.json(with: "list", "describe", "describe-producers", "find-hanging"),
         Flag("transactional-id", .value("id"), "With describe: the transactional id."),
-        Flag("transactionalId", .value("id"), "With forceTerminateTransaction: the same."),
+        Flag(
+            "transactionalId", .value("id"), "With forceTerminateTransaction: the transactional id."
+        ),
         Flag(
             "duration-filter", .value("ms"),
-            "With list: only transactions that have run for longer."),
+            "With list: only transactions that have run longer than this."),
         Flag(
             "transactional-id-pattern", .value("regex"),
-            "With list: only ids that match, in RE2's language."),
+            "With list: only ids that match this RE2 expression."),
         Flag("topic", .value("topic"), "The topic."),
-        Flag("partition", .value("partition"), "The partition's number."),
-        Flag("broker-id", .value("id"), "Ask this replica, or look at this broker's partitions."),
+        Flag("partition", .value("partition"), "The partition number."),
+        Flag(
+            "broker-id", .value("id"),
+            "With describe-producers: the replica to query. With find-hanging: the broker to search."
+        ),
         Flag(
             "max-transaction-timeout", .value("minutes"),
-            "With find-hanging: the longest that a transaction may take: 15."),
-        Flag("start-offset", .value("offset"), "With abort: where the transaction begins."),
-        Flag("producer-id", .value("id"), "With abort, instead: the producer."),
+            "With find-hanging: the maximum transaction timeout. Default: 15."),
+        Flag("start-offset", .value("offset"), "With abort: the first offset of the transaction."),
+        Flag(
+            "producer-id", .value("id"), "With abort: the producer id, instead of --start-offset."),
         Flag("producer-epoch", .value("epoch"), "With abort: the producer's epoch."),
         Flag("coordinator-epoch", .value("epoch"), "With abort: the coordinator's epoch."),
     ]
 
-    private static let actions = [
-        "list", "describe", "describe-producers", "find-hanging", "abort",
-        "forceTerminateTransaction",
-    ]
+    /// The result of a read-only subcommand, as a table with a header row and as a JSON document.
+    typealias Report = (rows: [[String]], json: JSONPiece)
 
     static func run(
         _ arguments: Arguments, on host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
-        guard let action = arguments.positionals.first else { throw .usage("too few arguments") }
-        guard actions.contains(action) else {
-            let choices = actions.map { "'\($0)'" }.joined(separator: ", ")
-            throw .usage("invalid choice: '\(action)' (choose from \(choices))")
+        guard let action = arguments.positionals.first, subcommands.contains(action) else {
+            throw invalidSubcommand(arguments.positionals.first)
         }
         try check(arguments, action)
         let admin = try await host.admin(arguments)
-        let rows: [[String]]
+        let report: Report?
         switch action {
-        case "list": rows = try await list(arguments, admin)
-        case "describe": rows = try await describe(arguments, admin)
-        case "describe-producers": rows = try await producers(arguments, admin)
-        case "find-hanging": rows = try await hanging(arguments, admin)
+        case "list": report = try await list(arguments, admin)
+        case "describe": report = try await describe(arguments, admin)
+        case "describe-producers": report = try await producers(arguments, admin)
+        case "find-hanging": report = try await hanging(arguments, admin)
         case "forceTerminateTransaction":
             let id = try arguments.required("transactionalId")
             try await reporting { () async throws(ClientError) in
                 try await admin.forceTerminateTransaction(of: id)
             }
-            rows = []
+            report = nil
         default:
             try await abort(arguments, admin)
-            rows = []
+            report = nil
         }
         await admin.close()
-        for line in Format.tabbed(rows) { host.output.line(line) }
+        guard let report else { return ExitCode.success }
+        let lines = arguments.isJSON ? [report.json.rendered] : Format.tabbed(report.rows)
+        for line in lines { host.output.line(line) }
         return ExitCode.success
     }
 
@@ -86,27 +91,31 @@ enum Transactions: Tool {
 
     private static func list(
         _ arguments: Arguments, _ admin: Admin
-    ) async throws(ToolFailure) -> [[String]] {
+    ) async throws(ToolFailure) -> Report {
         let length = try arguments.number("duration-filter", in: 0...Int64.max)
         let found = try await reporting { () async throws(ClientError) in
             try await admin.listTransactions(
                 longerThan: length.map { .milliseconds($0) },
                 matching: arguments.value("transactional-id-pattern"))
         }
-        return [["TransactionalId", "Coordinator", "ProducerId", "TransactionState"]]
+        let rows: [[String]] =
+            [["TransactionalId", "Coordinator", "ProducerId", "TransactionState"]]
             + found.map {
                 [$0.id, "\($0.coordinator.rawValue)", "\($0.producerID.rawValue)", $0.state]
             }
+        return (rows, ["transactions": found])
     }
 
     private static func describe(
         _ arguments: Arguments, _ admin: Admin
-    ) async throws(ToolFailure) -> [[String]] {
+    ) async throws(ToolFailure) -> Report {
         let id = try arguments.required("transactional-id")
         let found = try await reporting { () async throws(ClientError) in
             try await admin.describeTransaction(id)
         }
-        return description(found, now: await admin.wallTime())
+        let now = await admin.wallTime()
+        let transactions = [found.jsonValue(now: now)]
+        return (description(found, now: now), ["transactions": transactions])
     }
 
     static func description(_ found: TransactionDescription, now: Timestamp) -> [[String]] {
@@ -145,7 +154,7 @@ enum Transactions: Tool {
 
     private static func producers(
         _ arguments: Arguments, _ admin: Admin
-    ) async throws(ToolFailure) -> [[String]] {
+    ) async throws(ToolFailure) -> Report {
         let partition = try partition(arguments)
         let broker = try arguments.number("broker-id", in: 0...Int64(Int32.max))
         let found = try await reporting { () async throws(ClientError) in
@@ -156,7 +165,8 @@ enum Transactions: Tool {
             "ProducerId", "ProducerEpoch", "LatestCoordinatorEpoch", "LastSequence",
             "LastTimestamp", "CurrentTransactionStartOffset",
         ]
-        return [header]
+        let rows: [[String]] =
+            [header]
             + found.map {
                 [
                     "\($0.id.rawValue)", "\($0.epoch)", "\($0.coordinatorEpoch)",
@@ -164,6 +174,7 @@ enum Transactions: Tool {
                     $0.transactionStart.map { "\($0.rawValue)" } ?? "None",
                 ]
             }
+        return (rows, partition.jsonValue.merging(["producers": found]))
     }
 
     private static func abort(

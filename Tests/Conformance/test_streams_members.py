@@ -13,6 +13,7 @@ sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
 
 import java_client  # noqa: E402
 from cluster import Cluster, run  # noqa: E402
+from json_output import document  # noqa: E402
 
 PROGRAMS = os.path.join(HERE, "Programs", "java")
 LIMIT = 60
@@ -203,6 +204,14 @@ class StreamsMembers(unittest.TestCase):
         self.assertEqual(header, ["GROUP", "MEMBER", "PROCESS", "CLIENT-ID", "ASSIGNMENTS"])
         self.assertEqual(row[3:], ["zone-a", "ACTIVE:", "0:[0,1,2,3];", "1:[0,1,2];"])
         self.assertEqual(self.described("--state")[1][-2:], ["Stable", "1"])
+        describe = ["--describe", "--group", self.group, "--json"]
+        self.assertIn(self.group, [one["groupId"] for one in document(self.tool("--list", "--json"))["groups"]])
+        self.assertEqual(document(self.tool(*describe, "--state"))["groups"][0]["state"], "Stable")
+        self.assertEqual(
+            document(self.tool(*describe, "--members"))["groups"][0]["members"][0]["assignment"]["activeTasks"],
+            [{"subtopologyId": "0", "partitions": [0, 1, 2, 3]}, {"subtopologyId": "1", "partitions": [0, 1, 2]}])
+        offsets = document(self.tool(*describe))["groups"][0]["offsets"]
+        self.assertEqual([row["partition"] for row in offsets if row["topic"] == self.input], [0, 1, 2, 3])
         refused = self.tool("--delete", "--group", self.group, check=False)
         self.assertIn(f"Streams group '{self.group}' is not EMPTY.", refused.stdout)
         refused = self.tool("--reset-offsets", "--group", self.group, "--to-earliest", "--all-input-topics",

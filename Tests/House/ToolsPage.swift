@@ -12,6 +12,10 @@ enum ToolsPage {
                 + "`kafka-topics.sh` is `martlet topics`.",
             "A tool that cannot reach the cluster says so in one sentence and exits 1, as for a wrong command line; "
                 + "`doctor` has codes of its own.",
+            "",
+            "Without `--bootstrap-server`, a tool uses the `bootstrap.servers` client property, then the environment "
+                + "variable `\(BootstrapServers.variable)`, then `\(BootstrapServers.fallback)`.",
+            "List and describe commands take `--json`: see [JSON output](json-output.md).",
         ]
         for page in Tools.pages.sorted(by: { $0.name < $1.name }) { lines += section(page) }
         lines += [

@@ -36,7 +36,8 @@ struct Arguments: Sendable {
             valuesByName[flag.name] = values.suffix(1)
         }
         guard positionals.count <= positionalsMax else {
-            throw .usage("\(positionals[positionalsMax]) is not an option")
+            let word = positionals[positionalsMax]
+            throw .usage("\(word) is not an option" + Self.suggestion(for: word, flags))
         }
         if isHelpWanted || has("version") { return }
         for flag in flags where flag.isRequired && valuesByName[flag.name] == nil {
@@ -50,7 +51,8 @@ struct Arguments: Sendable {
         let parts = word.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         let given = String(parts[0])
         guard let flag = Self.find(given, flags) else {
-            throw .usage("\(given.drop { $0 == "-" }) is not a recognized option")
+            let name = String(given.drop { $0 == "-" })
+            throw .usage("\(name) is not a recognized option" + Self.suggestion(for: name, flags))
         }
         if flag.aliases.contains(String(given.drop { $0 == "-" })),
             !outdated.contains(where: { $0.old == given })
@@ -100,6 +102,17 @@ struct Arguments: Sendable {
         return similar.count == 1 ? similar[0] : nil
     }
 
+    /// Suggests the flags that are similar to `name`. A match with a deprecated name suggests the current one.
+    private static func suggestion(for name: String, _ flags: [Flag]) -> String {
+        let flags = flags.filter { !$0.isGone }
+        let line = Suggestion.line(for: name, among: flags.map(\.name), prefix: "--")
+        guard line.isEmpty,
+            let alias = Suggestion.similar(to: name, among: flags.flatMap(\.aliases)).first,
+            let flag = flags.first(where: { $0.aliases.contains(alias) })
+        else { return line }
+        return Suggestion.line(for: flag.name, among: [flag.name], prefix: "--")
+    }
+
     /// The next word as a value: not a flag, unless it is a negative number.
     private static func next(_ rest: inout ArraySlice<String>) -> String? {
         guard let word = rest.first else { return nil }
@@ -114,6 +127,9 @@ struct Arguments: Sendable {
 
     var isHelpWanted: Bool { has("help") }
 
+    /// True if the command must print a JSON document instead of text.
+    var isJSON: Bool { has("json") }
+
     /// The same as if the flag had not been given.
     func without(_ name: String) -> Arguments {
         var others = self
@@ -126,14 +142,6 @@ struct Arguments: Sendable {
         guard let values = valuesByName[name] else { return self }
         var others = without(name)
         others.valuesByName[other] = values
-        return others
-    }
-
-    /// The same with `value` for a flag that was not given.
-    func defaulting(_ name: String, to value: String) -> Arguments {
-        guard !has(name) else { return self }
-        var others = self
-        others.valuesByName[name] = [value]
         return others
     }
 

@@ -26,6 +26,8 @@ struct Flag: Sendable {
     /// Older names, without dashes, still taken.
     let aliases: [String]
     let isRequired: Bool
+    /// The actions that accept this flag, as they are typed: `--list` or `describe`. Empty if all actions do.
+    private(set) var actions: [String] = []
 
     init(
         _ name: String, _ kind: Kind, _ help: String, letter: Character? = nil,
@@ -65,19 +67,39 @@ struct Flag: Sendable {
 }
 
 extension Flag {
-    static let bootstrapServer = Flag(
-        "bootstrap-server", .value("host:port,..."), "Brokers to connect to.",
-        aliases: ["broker-list"])
+    /// The `--json` flag of a tool. With no `actions`, the tool has a single action.
+    static func json(with actions: String...) -> Flag {
+        let help =
+            actions.isEmpty
+            ? "Print one JSON document instead of text."
+            : "With \(Suggestion.alternatives(actions)): print one JSON document instead of text."
+        var flag = Flag("json", help)
+        flag.actions = actions
+        return flag
+    }
+
+    /// The `--bootstrap-server` flag, for tools that give it a short form or use `--broker-list` for broker ids.
+    static func bootstrapServerFlag(letter: Character? = nil, aliases: [String] = []) -> Flag {
+        Flag(
+            "bootstrap-server", .value("host:port,..."),
+            "Brokers to connect to. Default: $\(BootstrapServers.variable), then "
+                + "\(BootstrapServers.fallback).",
+            letter: letter, aliases: aliases)
+    }
+
+    static let bootstrapServer = bootstrapServerFlag(aliases: ["broker-list"])
     static let bootstrapController = Flag(
         "bootstrap-controller", .value("host:port,..."),
         "Controllers to connect to, instead of brokers.")
     static let commandConfig = Flag(
-        "command-config", .value("file"), "Client properties.",
+        "command-config", .value("file"), "A file of client properties.",
         aliases: ["admin.config", "config-file"])
     static let producerConfig = Flag(
-        "command-config", .value("file"), "Producer properties.", aliases: ["producer.config"])
+        "command-config", .value("file"), "A file of producer properties.",
+        aliases: ["producer.config"])
     static let consumerConfig = Flag(
-        "command-config", .value("file"), "Consumer properties.", aliases: ["consumer.config"])
+        "command-config", .value("file"), "A file of consumer properties.",
+        aliases: ["consumer.config"])
     static let zookeeper = Flag("zookeeper", .gone(insteadUse: "--bootstrap-server"), "")
     static let timeout = Flag(
         "timeout-ms", .value("ms"), "How long to wait for the cluster.", aliases: ["timeout"])

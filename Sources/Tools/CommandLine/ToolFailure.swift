@@ -2,7 +2,7 @@ internal import Client
 
 /// Why a tool ends with an exit code other than 0.
 enum ToolFailure: Error, Sendable {
-    /// The command line is wrong: the reason, then the usage, on stderr.
+    /// The command line is invalid. The reason and a pointer to the tool's help go to stderr.
     case usage(String)
     /// What was asked for did not work: one sentence on stderr.
     case failed(String)

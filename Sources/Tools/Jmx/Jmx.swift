@@ -6,7 +6,7 @@ internal import Platform
 /// metrics.
 enum Jmx: Tool {
     static let name = "jmx"
-    static let summary = "Print a node's metrics under the names that they have in Kafka's JVM."
+    static let summary = "Print a node's metrics under Kafka's JMX names."
     static let flags = [
         Flag(
             "jmx-url", .value("url"),

@@ -9,7 +9,7 @@ internal import Records
 /// `kafka-metadata-shell`: a snapshot of the metadata as a tree of files.
 enum MetadataShell: Tool {
     static let name = "metadata-shell"
-    static let summary = "Look around in a snapshot of the metadata, as in a file system."
+    static let summary = "Browse a metadata snapshot like a file system."
     static let synopsis = "[command...]"
     static let positionalsMax = Int.max
     static let lastValueCounts = true

@@ -1,8 +1,7 @@
 /// `martlet reference`: what is made of the tools' tables, for `make install` and the documentation.
 enum Reference: Tool {
     static let name = "reference"
-    static let summary =
-        "Write shell completion, manual pages and names, made of the tools' tables."
+    static let summary = "Generate shell completions, manual pages or the list of script names."
     static let synopsis = "(names | completion SHELL | man [TOOL])"
     static let positionalsMax = 2
     static let helpCode = ExitCode.success
@@ -25,10 +24,11 @@ enum Reference: Tool {
         case ("man", nil): host.output.text(ManualPage.overview(Tools.pages))
         case ("man", let tool?):
             guard let page = Tools.pages.first(where: { $0.name == tool }) else {
-                throw .usage("man: '\(tool)' is not a tool")
+                throw .usage("man: '\(tool)' is not a tool" + Tools.suggestion(for: tool))
             }
             host.output.text(ManualPage.text(page))
-        default: throw .usage("one of names, completion and man is needed")
+        case ("names", _?): throw .usage("names takes no argument")
+        default: throw invalidSubcommand(words.first)
         }
         return ExitCode.success
     }

@@ -6,7 +6,7 @@ internal import Platform
 /// `kafka-console-share-consumer`: prints records of a topic that a share group lends.
 enum ConsoleShareConsumer: Tool {
     static let name = "console-share-consumer"
-    static let summary = "Read data from a topic as a member of a share group and print it."
+    static let summary = "Consume records in a share group and print them."
     static let heedsInterruption = true
     static let flags = [
         Flag.bootstrapServer,

@@ -8,7 +8,7 @@ internal import Synchronization
 /// `kafka-share-consumer-perf-test`: members of a share group read as fast as records come.
 enum ShareConsumerPerfTest: Tool {
     static let name = "share-consumer-perf-test"
-    static let summary = "This tool is used to verify the share consumer performance."
+    static let summary = "Measure share consumer throughput."
     static let heedsInterruption = true
     static let flags = [
         Flag.bootstrapServer, Flag.consumerConfig,

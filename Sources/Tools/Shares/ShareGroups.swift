@@ -4,22 +4,28 @@ internal import Model
 /// `kafka-share-groups`: share groups, their members and how far they are.
 enum ShareGroups: Tool {
     static let name = "share-groups"
-    static let summary = "List, describe, delete and reset share groups."
+    static let summary = "List, describe or delete share groups; reset offsets."
     static let flags =
         [
             Flag.bootstrapServer, Flag.commandConfig,
-            Flag("timeout", .value("ms"), "How long to wait for the cluster: 30000."),
+            Flag("timeout", .value("ms"), "How long to wait for the cluster. Default: 30000."),
             Flag("list", "List share groups."),
-            Flag("describe", "Describe share groups: where they stand, and the lag."),
-            Flag("delete", "Delete share groups without members."),
-            Flag("delete-offsets", "Forget where a group without members stands in topics."),
-            Flag("reset-offsets", "Set where a group without members goes on."),
-            Flag("group", .values("id"), "A group; may be given several times."),
-            Flag("all-groups", "All share groups."),
-            Flag("offsets", "With --describe: the default."),
-            Flag("members", "With --describe: the members."),
-            Flag("state", .optional("states"), "With --describe or --list: states."),
-            Flag("verbose", "With --describe: more columns."),
+            Flag("describe", "Describe groups, including offsets and lag."),
+            Flag("delete", "Delete groups that have no members."),
+            Flag(
+                "delete-offsets",
+                "Delete the start offsets of topics in a group that has no members."),
+            Flag("reset-offsets", "Reset the offsets of groups that have no members."),
+            Flag.json(with: "--list", "--describe"),
+            Flag("group", .values("id"), "A group id. Repeatable."),
+            Flag("all-groups", "Apply to all share groups."),
+            Flag("offsets", "With --describe: show offsets and lag. This is the default view."),
+            Flag("members", "With --describe: show the members and their assignments."),
+            Flag(
+                "state", .optional("states"),
+                "With --describe: show the group state. With --list: show states, or filter by them."
+            ),
+            Flag("verbose", "With --describe: show more columns."),
         ] + ShareOffsetResetter.flags
 
     private static let actions = [
@@ -92,6 +98,10 @@ enum ShareGroups: Tool {
         _ states: [String], _ arguments: Arguments, _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
         let groups = try await listed(admin, states: states)
+        if arguments.isJSON {
+            host.output.json(["groups": groups])
+            return ExitCode.success
+        }
         let lines = arguments.has("state") ? GroupReport.states(groups) : groups.map(\.id)
         for line in lines { host.output.line(line) }
         return ExitCode.success
@@ -106,16 +116,22 @@ enum ShareGroups: Tool {
         if arguments.has("all-groups") { names = try await listed(admin).map(\.id) }
         let verbose = arguments.has("verbose")
         var code = ExitCode.success
+        var groups: [JSONPiece] = []
         for name in Set(names).sorted() {
             let group: GroupDescription
             do {
                 group = try await admin.describeShareGroup(name)
             } catch .refused(.groupIdNotFound, _) {
-                host.output.line("\nError: Share group '\(name)' does not exist.")
+                host.output.failure(
+                    "\nError: Share group '\(name)' does not exist.", isJSON: arguments.isJSON)
                 code = ExitCode.failure
                 continue
             } catch {
                 throw .failed("Error: \(error.description)")
+            }
+            if arguments.isJSON {
+                groups.append(try await json(group, arguments, admin))
+                continue
             }
             let lines: [String]
             if arguments.has("members") {
@@ -134,7 +150,21 @@ enum ShareGroups: Tool {
             host.output.line()
             for line in lines { host.output.line(line) }
         }
+        if arguments.isJSON { host.output.json(["groups": groups]) }
         return code
+    }
+
+    /// The selected view of a group, as `--json` prints it.
+    private static func json(
+        _ group: GroupDescription, _ arguments: Arguments, _ admin: Admin
+    ) async throws(ToolFailure) -> JSONPiece {
+        let summary = GroupJSON.shareGroup(group)
+        if arguments.has("members") { return summary.merging(["members": group.members]) }
+        if arguments.has("state") { return summary }
+        let offsets = try await reporting("Error: ") { () async throws(ClientError) in
+            try await admin.listShareGroupOffsets(group.id)
+        }
+        return summary.merging(["offsets": GroupJSON.shareOffsets(offsets)])
     }
 
     private static func tell(_ group: GroupDescription, _ host: ToolHost) {

@@ -4,17 +4,21 @@ internal import Model
 /// `kafka-share-groups --reset-offsets`: sets where a group without members goes on, or shows where it would.
 struct ShareOffsetResetter {
     static let flags = [
-        Flag("topic", .values("topic[:0,1]"), "Topics, or partitions of one."),
-        Flag("all-topics", "All topics the group stands in."),
-        Flag("to-earliest", "To the oldest record."),
-        Flag("to-latest", "To the end."),
-        Flag("to-current", "To where it stands now."),
-        Flag("to-offset", .value("offset"), "To this offset."),
-        Flag("to-datetime", .value("time"), "To a time: YYYY-MM-DDThh:mm:ss.sss"),
-        Flag("from-file", .value("file"), "As a file of --export says."),
-        Flag("dry-run", "Only show what would be set."),
-        Flag("execute", "Set it."),
-        Flag("export", "Print as csv."),
+        Flag("topic", .values("topic[:0,1]"), "A topic, optionally with partitions. Repeatable."),
+        Flag("all-topics", "Apply to all topics for which the group has offsets."),
+        Flag("to-earliest", "Reset to the earliest offset."),
+        Flag("to-latest", "Reset to the latest offset."),
+        Flag("to-current", "Reset to the current offset."),
+        Flag("to-offset", .value("offset"), "Reset to this offset."),
+        Flag(
+            "to-datetime", .value("time"),
+            "Reset to the offset at this time: YYYY-MM-DDThh:mm:ss.sss"),
+        Flag(
+            "from-file", .value("file"),
+            "Reset to the offsets in a CSV file, as written by --export."),
+        Flag("dry-run", "Show the new offsets without applying them."),
+        Flag("execute", "Apply the new offsets."),
+        Flag("export", "Print the new offsets as CSV."),
     ]
     private static let methods = [
         "from-file", "to-current", "to-datetime", "to-earliest", "to-latest", "to-offset",

@@ -5,7 +5,7 @@ internal import Model
 /// committed, and deletes the topics that Kafka Streams made for it.
 enum StreamsApplicationReset: Tool {
     static let name = "streams-application-reset"
-    static let summary = "Let an application of Kafka Streams process its input from the beginning."
+    static let summary = "Reset a Kafka Streams application so that it reprocesses its input."
     static let flags =
         [
             Flag(
@@ -29,8 +29,7 @@ enum StreamsApplicationReset: Tool {
         guard !group.isEmpty else { throw .failed("ERROR: The configured groupId is invalid.") }
         let method = try StreamsOffsets.method(arguments)
         let plan = try StreamsResetPlan(arguments)
-        let admin = try await host.admin(
-            arguments.defaulting("bootstrap-server", to: "localhost:9092"))
+        let admin = try await host.admin(arguments)
         try await emptyGroup(group, arguments, admin, host)
         let topics = try await reporting("ERROR: ") { () async throws(ClientError) in
             try await admin.listTopics()

@@ -11,23 +11,41 @@ struct StreamsDescriber {
         var names = arguments.values("group")
         if arguments.has("all-groups") { names = try await StreamsGroups.listed(admin).map(\.id) }
         var isWhole = true
+        var groups: [JSONPiece] = []
         for name in Set(names).sorted() {
             let group: StreamsGroupDescription
             do {
                 group = try await admin.describeStreamsGroup(name)
             } catch .refused(.groupIdNotFound, _) {
-                host.output.line("\nError: Streams group '\(name)' does not exist.")
+                host.output.failure(
+                    "\nError: Streams group '\(name)' does not exist.", isJSON: arguments.isJSON)
                 isWhole = false
                 continue
             } catch {
                 throw .failed("Error: \(error.description)")
+            }
+            if arguments.isJSON {
+                groups.append(try await json(group, admin))
+                continue
             }
             if group.state == "Empty" {
                 host.output.line("\nError: Streams group '\(name)' has no active members.")
             }
             for line in try await lines(group, admin) { host.output.line(line) }
         }
+        if arguments.isJSON { host.output.json(["groups": groups]) }
         return isWhole ? ExitCode.success : ExitCode.failure
+    }
+
+    /// The selected view of a group, as `--json` prints it.
+    private func json(
+        _ group: StreamsGroupDescription, _ admin: Admin
+    ) async throws(ToolFailure) -> JSONPiece {
+        let summary = GroupJSON.streamsGroup(group)
+        if arguments.has("members") { return summary.merging(["members": group.members]) }
+        if arguments.has("state") { return summary }
+        let offsets = try await rows(of: group, admin)
+        return summary.merging(["offsets": offsets])
     }
 
     private func lines(

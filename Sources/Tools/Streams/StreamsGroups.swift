@@ -5,37 +5,41 @@ internal import Model
 /// (KIP-1071).
 enum StreamsGroups: Tool {
     static let name = "streams-groups"
-    static let summary = "List, describe, delete and reset groups of Kafka Streams."
+    static let summary = "List, describe or delete streams groups; reset offsets."
     static let flags =
         [
             Flag.bootstrapServer, Flag.commandConfig,
-            Flag("timeout", .value("ms"), "How long to wait for the cluster: 30000."),
+            Flag("timeout", .value("ms"), "How long to wait for the cluster. Default: 30000."),
             Flag("list", "List streams groups."),
-            Flag("describe", "Describe streams groups: where they stand, and the lag."),
-            Flag("delete", "Delete streams groups without members."),
-            Flag("delete-offsets", "Forget committed offsets of a group without members."),
-            Flag("reset-offsets", "Set committed offsets of groups without members."),
-            Flag("group", .values("id"), "A group; may be given several times."),
-            Flag("all-groups", "All streams groups."),
-            Flag("offsets", "With --describe: the default."),
-            Flag("members", "With --describe: the members and their tasks."),
-            Flag("state", .optional("states"), "With --describe or --list: states."),
-            Flag("verbose", "With --describe: more columns."),
+            Flag("describe", "Describe groups, including offsets and lag."),
+            Flag("delete", "Delete groups that have no members."),
+            Flag("delete-offsets", "Delete committed offsets of a group that has no members."),
+            Flag("reset-offsets", "Reset the offsets of groups that have no members."),
+            Flag.json(with: "--list", "--describe"),
+            Flag("group", .values("id"), "A group id. Repeatable."),
+            Flag("all-groups", "Apply to all streams groups."),
+            Flag("offsets", "With --describe: show offsets and lag. This is the default view."),
+            Flag("members", "With --describe: show the members and their assignments."),
+            Flag(
+                "state", .optional("states"),
+                "With --describe: show the group state. With --list: show states, or filter by them."
+            ),
+            Flag("verbose", "With --describe: show more columns."),
             Flag("topology", .notYet(needs: "topologies as clients of Kafka 4.4 tell them"), ""),
             Flag(
                 "input-topic", .values("topic[:0,1]"),
-                "Topics the application reads, or partitions of one."),
-            Flag("all-input-topics", "All topics the application reads."),
+                "An input topic, optionally with partitions. Repeatable."),
+            Flag("all-input-topics", "Apply to all input topics."),
             Flag(
                 "delete-all-internal-topics",
-                "With --delete or --reset-offsets: delete the topics Kafka Streams made, too."),
+                "With --delete or --reset-offsets: also delete the application's internal topics."),
             Flag(
                 "delete-internal-topic", .values("topic"),
-                "With --reset-offsets: delete this one of them."),
+                "With --reset-offsets: also delete this internal topic."),
         ]
         + OffsetResetter.flags.filter {
             !["topic", "all-topics", "dry-run"].contains($0.name)
-        } + [Flag("dry-run", "Only show what would be set.")]
+        } + [Flag("dry-run", "Show the new offsets without applying them.")]
 
     private static let actions = [
         "list", "describe", "delete", "reset-offsets", "delete-offsets",
@@ -142,6 +146,10 @@ enum StreamsGroups: Tool {
         _ states: [String], _ arguments: Arguments, _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
         let groups = try await listed(admin, states: states)
+        if arguments.isJSON {
+            host.output.json(["groups": groups])
+            return ExitCode.success
+        }
         let lines = arguments.has("state") ? GroupReport.states(groups) : groups.map(\.id)
         for line in lines { host.output.line(line) }
         return ExitCode.success

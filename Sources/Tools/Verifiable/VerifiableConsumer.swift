@@ -6,7 +6,7 @@ internal import Platform
 /// `kafka-verifiable-consumer`: reads as a member of a group and tells of all that happens to it.
 enum VerifiableConsumer: Tool {
     static let name = "verifiable-consumer"
-    static let summary = "Read as a member of a group and tell what happens, a JSON object a line."
+    static let summary = "Consume in a consumer group and print each event as JSON."
     static let helpCode = ExitCode.success
     static let heedsInterruption = true
     static let lastValueCounts = true

@@ -7,7 +7,7 @@ internal import Synchronization
 /// `kafka-verifiable-producer`: writes rising numbers and tells of each record what became of it.
 enum VerifiableProducer: Tool {
     static let name = "verifiable-producer"
-    static let summary = "Write rising numbers and tell what became of each, a JSON object a line."
+    static let summary = "Produce increasing integers and print each result as JSON."
     static let helpCode = ExitCode.success
     static let heedsInterruption = true
     static let lastValueCounts = true

@@ -5,8 +5,7 @@ internal import Platform
 /// `kafka-verifiable-share-consumer`: reads as a member of a share group and tells of all that happens.
 enum VerifiableShareConsumer: Tool {
     static let name = "verifiable-share-consumer"
-    static let summary =
-        "Read as a member of a share group and tell what happens, a JSON object a line."
+    static let summary = "Consume in a share group and print each event as JSON."
     static let helpCode = ExitCode.success
     static let heedsInterruption = true
     static let lastValueCounts = true

@@ -5,7 +5,7 @@ internal import Model
 /// with an answer.
 enum Verify: Tool {
     static let name = "verify"
-    static let summary = "Compare the replicas of partitions, batch by batch."
+    static let summary = "Check that the replicas of each partition hold the same records."
     static let aliases = ["replica-verification"]
     static let scripts = ["kafka-replica-verification.sh"]
     static let helpCode = ExitCode.success

@@ -1,0 +1,139 @@
+import Client
+import Configuration
+import Model
+import TestSupport
+import Testing
+
+@testable import Tools
+
+/// The usage error that the checks before a tool runs report for `words`, or nil if the checks pass.
+private func usageError(_ tool: any Tool.Type, _ words: String...) -> String? {
+    do {
+        try tool.checkActions(
+            Arguments(words, flags: tool.flags, positionalsMax: tool.positionalsMax))
+        return nil
+    } catch ToolFailure.usage(let reason) {
+        return reason
+    } catch {
+        return "\(error)"
+    }
+}
+
+@Suite("Suggestions")
+struct SuggestionTests {
+    @Test(arguments: [
+        ("--boostrap-server", "--bootstrap-server"), ("--bootstrap-servers", "--bootstrap-server"),
+        ("--lsit", "--list"), ("--LIST", "--list"), ("list", "--list"),
+        ("--de", "--delete or --describe"), ("--replica-factor", "--replication-factor"),
+        ("--brokerlist", "--bootstrap-server"), ("--factor", "--replication-factor"),
+    ])
+    func `a mistyped flag is followed by the similar flags`(_ word: String, _ expected: String) {
+        #expect(usageError(Topics.self, word)?.hasSuffix("\nDid you mean \(expected)?") == true)
+    }
+
+    @Test func `removed and dissimilar flags are not suggested`() {
+        #expect(usageError(Topics.self, "--zookeper") == "zookeper is not a recognized option")
+        #expect(usageError(Topics.self, "--banana") == "banana is not a recognized option")
+    }
+
+    @Test func `a mistyped tool name is followed by the similar tools`() {
+        for name in ["topic", "tpoics", "kafka-topics.sh"] {
+            #expect(Tools.suggestion(for: name) == "\nDid you mean topics?")
+        }
+        #expect(Tools.suggestion(for: "produce").contains("console-producer"))
+        #expect(Tools.suggestion(for: "banana") == "")
+    }
+}
+
+@Suite("Bootstrap servers")
+struct BootstrapServersTests {
+    private func resolve(flag: String? = nil, file: String = "", variable: String? = nil) throws
+        -> [String]
+    {
+        let environment = variable.map { [BootstrapServers.variable: $0] } ?? [:]
+        return try BootstrapServers.resolve(
+            flag: flag, properties: Properties(parsing: file), environment: environment
+        ).map(\.description)
+    }
+
+    @Test func `the flag precedes the client property, the environment variable and localhost`()
+        throws
+    {
+        #expect(try resolve(flag: "a:1", file: "bootstrap.servers=b:2", variable: "c:3") == ["a:1"])
+        #expect(try resolve(file: "bootstrap.servers=b:2", variable: "c:3") == ["b:2"])
+        #expect(try resolve(variable: "c:3,d:4") == ["c:3", "d:4"])
+        #expect(try resolve(variable: "") == ["localhost:9092"])
+        #expect(try resolve() == ["localhost:9092"])
+    }
+
+    @Test func `no default applies if the client properties name controllers`() {
+        #expect(throws: ToolFailure.self) { try resolve(file: "bootstrap.controllers=a:1") }
+    }
+
+    @Test func `no tool requires the bootstrap-server flag`() {
+        for flag in Tools.pages.flatMap(\.flags) where flag.name == "bootstrap-server" {
+            #expect(!flag.isRequired)
+        }
+    }
+
+    @Test func `the environment variable does not become a broker setting in a container`() {
+        #expect(
+            ContainerEnvironment.properties(environment: [BootstrapServers.variable: "a:1"])
+                == ContainerEnvironment.properties(environment: [:]))
+    }
+}
+
+@Suite("Tool overview")
+struct OverviewTests {
+    @Test func `the help text lists up first and indents only the tools`() {
+        let names = Tools.overview().split(separator: "\n").filter { $0.hasPrefix(" ") }
+            .map { String($0.split(separator: " ")[0]) }
+        #expect(names.first == "up")
+        #expect(names == Tools.all.map { $0.name } + ["version", "help"])
+    }
+}
+
+@Suite("JSON output")
+struct JSONOutputTests {
+    @Test func `every list and describe action accepts the json flag`() {
+        var count = 0
+        for page in Tools.pages {
+            let switches = page.shownFlags.filter { $0.kind == .onOff }.map { "--\($0.name)" }
+            let actions = switches + page.subcommands
+            let json = page.flags.first { $0.name == "json" }
+            for action in actions {
+                let verb = action.split(separator: "-").first ?? ""
+                guard ["list", "describe", "info"].contains(verb) else { continue }
+                #expect(json?.actions.contains(action) == true, "\(page.name) \(action)")
+                count += 1
+            }
+            for action in json?.actions ?? [] {
+                #expect(actions.contains(action), "\(page.name) has no action \(action)")
+            }
+        }
+        #expect(count >= 23)
+    }
+
+    @Test func `the json flag is a usage error with an action that prints no document`() {
+        #expect(
+            usageError(Topics.self, "--create", "--json")
+                == "Option --json can only be used with --list or --describe.")
+        #expect(usageError(Features.self, "upgrade", "--json") != nil)
+        #expect(usageError(Topics.self, "--json", "--list") == nil)
+        #expect(usageError(Features.self, "--json", "describe") == nil)
+        #expect(usageError(GetOffsets.self, "--json") == nil)
+    }
+
+    @Test
+    func `JSON documents keep key order and 64-bit integers, and use null for unknown values`() {
+        let rack: String? = nil
+        let document: JSONPiece = [
+            "offset": Offset(Int64.max), "leader": BrokerID.none, "rack": rack,
+            "ids": [BrokerID(0)], "name": "a\"\\\n\u{1}é",
+        ]
+        #expect(
+            document.rendered
+                == #"{"offset":9223372036854775807,"leader":null,"rack":null,"ids":[0],"#
+                + #""name":"a\"\\\n\u0001é"}"#)
+    }
+}
