@@ -21,6 +21,8 @@ final class Upkeep {
     private var isRoundWanted = false
     /// How often logs were asked for their offsets.
     private var gatherings = 0
+    /// For each checkpoint file, the number of the newest gathering that has completed.
+    private var newestGathering: [OffsetCheckpoint.Kind: Int] = [:]
     private let space: SpaceWatch
 
     init(node: Node, shards: [LoopBound<Shard>], directories: [OpenDirectory]) {
@@ -135,6 +137,7 @@ final class Upkeep {
         let number = gatherings
         let gather = CloseGather(missing: shards.count) { [weak self] result in
             guard let self, !self.isStopped else { return }
+            for kind in kinds { newestGathering[kind] = max(newestGathering[kind] ?? 0, number) }
             body(self, Gathered(number: number, offsets: result.offsets))
         }
         let bound = LoopBound(gather, on: loop)
@@ -157,7 +160,10 @@ final class Upkeep {
         let me = LoopBound((self, done), on: loop)
         let id = open.handle.id
         let number = gathered.number
-        let own = kinds.map { (kind: $0, rows: gathered.offsets[$0]?[id] ?? [:]) }
+        // Gatherings can complete out of order. An older one must not overwrite a newer one, because it
+        // could raise a recovery point that a truncation has lowered since.
+        let own = kinds.filter { newestGathering[$0] == number }
+            .map { (kind: $0, rows: gathered.offsets[$0]?[id] ?? [:]) }
         open.handle.flusher.perform { [shards] in
             do throws(FileError) {
                 try open.directory.checkPresent()
