@@ -78,6 +78,30 @@ struct PartitionLogRecoveryTests {
         }
     }
 
+    /// Byte 70 is in a record, and byte 26 is in the last offset delta. Batch 4 is the last one in the log.
+    @Test(arguments: [70, 26], [2, 4])
+    func `recovery keeps a corrupt batch below the recovery point in the active segment`(
+        byte: Int, batch: Int
+    ) throws {
+        for isSynced in [true, false] {
+            var test = try TestLog()
+            for value in 0..<5 {
+                try test.append([value])
+                if value == (isSynced ? batch : batch - 1) { try test.checkpoint() }
+            }
+            var bytes = test.system.contents(path(Self.log))!
+            bytes[bytes.count / 5 * batch + byte] ^= 8
+            test.system.write(bytes, to: path(Self.log))
+            try test.crashAndStart(keepEverything: true)
+            let corrupt = Offset(Int64(batch))
+            #expect(test.log.logEndOffset == (isSynced ? 5 : corrupt))
+            #expect(test.log.opening.damageKept == (isSynced ? corrupt : nil))
+            #expect(!test.log.opening.hasLostSynced)
+            try test.append([5])
+            #expect(test.log.logEndOffset == (isSynced ? 6 : corrupt.next))
+        }
+    }
+
     /// After an orderly stop nothing is checked: a damaged batch must not be believed about where it ends. Each bit of
     /// `lastOffsetDelta`; the producers' snapshot is lost too.
     @Test(arguments: 0..<32) func `passes over what a damaged batch says of its producer`(

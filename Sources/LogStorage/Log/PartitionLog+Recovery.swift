@@ -7,9 +7,9 @@ extension PartitionLog {
     /// Opens all segments: those below the recovery point, and all after a clean stop, at their
     /// word, the others batch by batch.
     ///
-    /// The first damage ends the log: what follows it cannot have been acknowledged as durable, and
-    /// an offset must not be skipped. But a check begins at an entry of the index, which may lie far
-    /// below the recovery point: damage there, in a closed segment, is the scrubber's as in any other.
+    /// The first corrupt batch above the recovery point ends the log, because it may be a torn write.
+    /// A check begins at an index entry, which may lie far below the recovery point. A batch there was
+    /// synced, so a CRC mismatch is not a torn write: recovery keeps the batch for the scrubber to repair.
     ///
     /// Answers where the check began, nil if there was none.
     func openSegments(_ history: LogHistory) throws(LogError) -> Offset? {
@@ -52,7 +52,8 @@ extension PartitionLog {
     ) throws(LogError) -> Bool {
         if epochs.truncateEnd(at: segment.nextOffset) { flushing.epochsChanged += 1 }
         var checked = try segment.check(upTo: fileSize, configuration) { noteEpoch(of: $0) }
-        while case .crcMismatch? = checked.fault, let next,
+        // After a truncation, the checkpoint file may hold a recovery point above the end of the active segment.
+        while case .crcMismatch? = checked.fault, next != nil || !isCutMarked,
             let kept = try segment.passOverDamage(
                 upTo: fileSize, next: next, synced: history.recoveryPoint)
         {

@@ -135,18 +135,32 @@ extension Segment {
         return Checked(cutOff: cutOff, fault: fault ?? scanner.fault)
     }
 
-    /// Counts the batch at which `check` has stopped, if all of it lies below `synced`: no loss of power has torn it.
-    /// Where it ends is told by what follows it, the segment at `next` if nothing else. Nil if it does not count; so a
-    /// marker, without which aborted records could pass for committed.
+    /// Keeps the corrupt batch at which `check` stopped, if all of it lies below `synced` and so cannot be a torn write.
+    ///
+    /// The batch's own last offset is not trusted. Its end is the base offset of the following batch or segment. If
+    /// nothing readable follows, the batch must be the last one below `synced`.
+    ///
+    /// - Parameter next: The base offset of the next segment, or nil for the active segment.
+    /// - Returns: The header of the kept batch. Nil if the log must be truncated here. A corrupt transaction marker is
+    ///   never kept, because aborted records could then be read as committed.
     func passOverDamage(
-        upTo fileSize: Int, next: Offset, synced: Offset
+        upTo fileSize: Int, next: Offset?, synced: Offset
     ) throws(LogError) -> RecordBatchHeader? {
         var scanner = BatchScanner(
             try file(), from: size, to: fileSize, window: LogLimit.headerWindow)
         guard let damaged = try scanner.header(), !damaged.isControl else { return nil }
         scanner.skip(damaged)
-        let end = scanner.position == fileSize ? next : try scanner.header()?.baseOffset
-        guard let end, end > damaged.baseOffset, end <= min(synced, next) else { return nil }
+        var end = scanner.position == fileSize ? next : try scanner.header()?.baseOffset
+        if end == nil, next == nil, damaged.baseOffset < synced {
+            // One corrupt field does not hide the end: the header stores it as a delta and as a count.
+            let isLastSynced =
+                damaged.nextOffset == synced
+                || synced - damaged.baseOffset == Int64(damaged.recordCount)
+            if isLastSynced { end = synced }
+        }
+        guard let end, end > damaged.baseOffset, end <= min(synced, next ?? synced) else {
+            return nil
+        }
         size = scanner.position
         nextOffset = end
         return damaged
