@@ -209,9 +209,10 @@ public final class Checker {
         return EpochProbe.Leadership(place: place, node: seen.node, epoch: seen.epoch)
     }
 
-    /// What the records say that a node has written of a partition.
+    /// The record values in a node's replica of a partition. Empty once the node has removed the replica: a failed
+    /// directory may still hold the log of an earlier topic with the same name, and that log does not count.
     func values(of place: TopicPartition, on node: BrokerID) -> [String] {
-        let log = disks.log(of: node, place, .seen)
+        let log = disks.currentLog(of: node, place)
         return log?.records(in: .zero..<Offset(.max)).map { $0.value?.utf8 ?? "" } ?? []
     }
 

@@ -2,8 +2,8 @@ public import Model
 
 /// What members of one group were given, read and committed: the rules of groups are judged here.
 ///
-/// The members of this book live on hosts without faults, so their sessions do not end while the brokers' faults are
-/// shorter; a member that crashes is taken out of the book when it does.
+/// Members run on hosts without faults, and a member that crashes is removed from the history at once. A session can
+/// therefore expire only during a broker outage that lasts as long as the session timeout: see `sessionsMayHaveExpired`.
 public final class GroupBook {
     private let report: (Rule, String) -> Void
     let timeline: Timeline
@@ -13,6 +13,8 @@ public final class GroupBook {
     /// Partitions that were given to somebody who has not read from them yet.
     private var isFresh: Set<TopicPartition> = []
     private var reached: [TopicPartition: Offset] = [:]
+    /// Members that the coordinator may have expelled without their knowledge.
+    private var possiblyExpelled: Set<Int> = []
     /// Acknowledged commits.
     public private(set) var commitCount = 0
     /// Partitions that were given to somebody.
@@ -38,8 +40,9 @@ public final class GroupBook {
 
     public func assigned(_ partitions: [TopicPartition], to member: Int) {
         assignmentCount += partitions.count
+        possiblyExpelled.remove(member)
         for place in partitions {
-            if let other = owners[place], other != member {
+            if let other = owners[place], other != member, !possiblyExpelled.contains(other) {
                 report(
                     .groupOwnersAreAlone,
                     "\(place) is given to member \(member) while \(other) has it")
@@ -48,6 +51,11 @@ public final class GroupBook {
             isFresh.insert(place)
         }
     }
+
+    /// Records that an outage has lasted for a whole session timeout. The coordinator may now reassign the partitions of a
+    /// member that could not reach it, while that member still reads them. Kafka's group protocols fence the commits of
+    /// such a member and not its reads, so each current owner is exempt from exclusive ownership until its next assignment.
+    func sessionsMayHaveExpired() { possiblyExpelled.formUnion(owners.values) }
 
     /// A member keeps copies of what others work on, never of what it works on itself.
     public func copied(_ partitions: [TopicPartition], by member: Int) {
@@ -66,6 +74,10 @@ public final class GroupBook {
         _ place: TopicPartition, from first: Offset, to next: Offset, by member: Int
     ) {
         if owners[place] != member {
+            guard !possiblyExpelled.contains(member) else {
+                reached[place] = max(reached[place] ?? .zero, next)
+                return
+            }
             report(.groupOwnersAreAlone, "member \(member) reads \(place), which it does not have")
         }
         if isFresh.remove(place) != nil {

@@ -86,6 +86,13 @@ final class NodeDisks {
         log(of: node, in: place(of: partition, of: node, on: disks[node]).path, depth)
     }
 
+    /// The log in the directory where the node last had the replica, without a fallback to other directories.
+    func currentLog(of node: BrokerID, _ partition: TopicPartition) -> DiskLog? {
+        places[ReplicaName(node: node, partition: partition)].flatMap {
+            log(of: node, in: $0.path, .seen)
+        }
+    }
+
     /// The same on the disk that was taken out of the node; nil if none was.
     func formerLog(of node: BrokerID, _ partition: TopicPartition) -> DiskLog? {
         formerIDs[node].flatMap { id in

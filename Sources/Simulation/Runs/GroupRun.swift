@@ -26,6 +26,7 @@ public final class GroupRun {
     /// How soon after the last fault the members share all partitions: a member that crashed is missed for its session.
     static let settlingMax = Duration.seconds(90)
     static let memberMax = 5
+    static let sessionTimeout = Duration.seconds(15)
 
     public let cluster: SimulatedCluster
     public let book: GroupBook
@@ -35,6 +36,8 @@ public final class GroupRun {
     private var leavers: [any SimulatedGroupMember] = []
     private var memberCount = 0
     private var faultCount = 0
+    /// When the first broker fault that has not been healed yet began.
+    private var outageStart: Instant?
 
     /// - Parameters:
     ///   - kind: of the members; nil: the seed draws it.
@@ -116,7 +119,7 @@ public final class GroupRun {
                 on: cluster.makeClient(), number: memberCount, group: group.id,
                 topic: workload.topic, book: book)
         }
-        group.sessionTimeout = .seconds(15)
+        group.sessionTimeout = Self.sessionTimeout
         group.heartbeatInterval = .milliseconds(500)
         return SimulatedMember(
             on: cluster.makeClient(), number: memberCount, group, topic: workload.topic, book: book)
@@ -133,7 +136,9 @@ public final class GroupRun {
         let node = cluster.nodes[cluster.draw(0...cluster.nodes.count - 1)]
         guard node.isRunning else { return node.start() }
         if node.isPaused { return node.resume() }
-        switch cluster.draw(0...10) {
+        let choice = cluster.draw(0...10)
+        if choice <= 3 { noteOutage() }
+        switch choice {
         case 0: node.kill()
         case 1: node.losePower()
         case 2: node.pause()
@@ -141,8 +146,22 @@ public final class GroupRun {
         case 4, 5, 6: if members.count < Self.memberMax { join() }
         case 7: if members.count > 1 { leave(drawMember()) }
         case 8: if members.count > 1 { drawMember().crash() }
-        default: cluster.makePeace()
+        default: endOutage()
         }
+    }
+
+    private func noteOutage() {
+        guard outageStart == nil else { return }
+        let start = cluster.time.now
+        outageStart = start
+        cluster.time.schedule(after: Self.sessionTimeout) { [weak self] in
+            if let self, outageStart == start { book.sessionsMayHaveExpired() }
+        }
+    }
+
+    private func endOutage() {
+        outageStart = nil
+        cluster.makePeace()
     }
 
     private func leave(_ member: any SimulatedGroupMember) {
@@ -155,7 +174,7 @@ public final class GroupRun {
     }
 
     private func recover() {
-        cluster.makePeace()
+        endOutage()
         guard !cluster.time.isHalted else { return }
         let places = (0..<workload.partitionCount).map { TopicPartition(workload.topic, $0) }
         let shareCount = places.count * (kind == .streams ? SimulatedThread.partCount : 1)

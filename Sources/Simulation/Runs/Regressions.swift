@@ -97,6 +97,8 @@ public enum Regressions {
             "a compacted log that had moved was at the mercy of a recovery until the next checkpoint"
         ),
         (2_930, "a controller with a full disk gave leases after it was deposed"),
+        (23_000_205, "the checker read a deleted topic's log from a failed directory"),
+        (17_982_951, "an older recovery point checkpoint overwrote a newer one after a truncation"),
     ]
 
     private static let ofGroups: [(seed: UInt64, bug: String)] = [
@@ -112,6 +114,7 @@ public enum Regressions {
             1_798_287_672,
             "a member whose only connection was to a broker that is cut off asked it for the coordinator for ever"
         ),
+        (17_982_992, "the checker assumed that no outage outlasts a member's session"),
     ]
 
     private static let ofLongFaults: [(seed: UInt64, bug: String)] = [
