@@ -13,8 +13,6 @@ public enum BatchRejection: Error, Hashable, Sendable {
     case baseOffsetNotZero(Offset)
     /// No records, or a range of offsets that is not as long as the records are many.
     case inconsistentCount(records: Int32, lastOffsetDelta: Int32)
-    /// Attribute bits that no producer sets: a delete horizon, or bits that are not assigned.
-    case unknownAttributes(Int16)
     /// Control records are the brokers' to write.
     case controlBatch
     /// A producer id without an epoch or without a sequence number.
@@ -34,7 +32,7 @@ public enum BatchRejection: Error, Hashable, Sendable {
     public var errorCode: ErrorCode {
         switch self {
         case .noBatch, .moreThanOneBatch, .baseOffsetNotZero, .inconsistentCount,
-            .unknownAttributes, .controlBatch, .incompleteProducer:
+            .controlBatch, .incompleteProducer:
             .invalidRecord
         case .zstdNotAllowed: .unsupportedCompressionType
         case .tooLarge: .messageTooLarge
@@ -61,7 +59,6 @@ public enum BatchRejection: Error, Hashable, Sendable {
         case .baseOffsetNotZero(let offset): "the base offset is \(offset.rawValue) and not 0"
         case .inconsistentCount(let records, let delta):
             "the batch says \(records) records and a last offset delta of \(delta)"
-        case .unknownAttributes(let bits): "attributes \(bits) are not a producer's"
         case .controlBatch: "clients may not write control records"
         case .incompleteProducer(let epoch, let sequence):
             "a producer id with epoch \(epoch) and sequence \(sequence)"

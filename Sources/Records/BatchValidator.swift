@@ -10,6 +10,9 @@ public import Model
 /// then the records. A batch that may stay as it is packed is checked without memory per record
 /// and stamped where it lies. Records of packed batches are checked too: consumers would
 /// otherwise be the first to find out.
+///
+/// Like Kafka's `LogValidator`, it accepts any offset deltas and attribute bits. It renumbers the records and clears the
+/// batch attributes that only brokers may set.
 public enum BatchValidator {
     /// Records whose faults are listed one by one; a batch may hold many more.
     public static let rejectionsMax = 100
@@ -35,7 +38,8 @@ public enum BatchValidator {
         }
         guard scan.rejections.isEmpty else { throw .invalidRecords(scan.rejections) }
 
-        var kept = try repacked(batch, records: records, rules: rules)
+        var kept = try stored(
+            batch, records: records, renumbers: scan.hasWrongOffsets, rules: rules)
         guard kept.sizeInBytes <= rules.segmentBytes else {
             throw .largerThanSegment(size: kept.sizeInBytes, segmentBytes: rules.segmentBytes)
         }
@@ -92,41 +96,74 @@ public enum BatchValidator {
                 records: header.recordCount, lastOffsetDelta: header.lastOffsetDelta)
         }
         guard !header.isControl else { throw .controlBatch }
-        guard !header.attributes.hasBitsOnlyBrokersSet else {
-            throw .unknownAttributes(header.attributes.rawValue)
-        }
         if header.hasProducerID, header.baseSequence < 0 || header.producerEpoch < 0 {
             throw .incompleteProducer(
                 epoch: header.producerEpoch, sequence: header.baseSequence)
         }
     }
 
-    /// The batch in the topic's codec: itself if it is in that already.
-    private static func repacked(
-        _ batch: RecordBatchView, records: SharedBytes, rules: BatchRules
+    /// The batch as the log stores it: `batch` itself, unless its codec, offset deltas or attributes must change.
+    private static func stored(
+        _ batch: RecordBatchView, records: SharedBytes, renumbers: Bool, rules: BatchRules
     ) throws(BatchRejection) -> RecordBatchView {
-        guard case .repacked(let codec, let level) = rules.packing, codec != batch.compression
-        else {
-            return batch
+        var (codec, level): (CompressionCodec, Int?) = (batch.compression, nil)
+        if case .repacked(let topicCodec, let topicLevel) = rules.packing {
+            (codec, level) = (topicCodec, topicLevel)
         }
+        let changesPayload = renumbers || codec != batch.compression
+        guard changesPayload || batch.header.attributes.hasBitsOnlyBrokersSet else { return batch }
         var header = batch.header
         header.attributes.set(codec)
-        let payload: SharedBytes
-        do { payload = try codec.compress(records, level: level) } catch {
-            throw .cannotRepack(error)
+        header.attributes.clearBitsOnlyBrokersSet()
+        var payload = batch.payload
+        if changesPayload {
+            let plain = renumbers ? renumbered(records, count: header.recordCount) : records
+            do { payload = try codec.compress(plain, level: level) } catch {
+                throw .cannotRepack(error)
+            }
         }
+        // Kafka stores an uncompressed batch unchanged, so longer offset deltas must not make it too large.
+        let staysUncompressed = codec == .none && batch.compression == .none
+        let sizeMax = staysUncompressed ? Int(Int32.max) : rules.sizeMax
         let size = RecordBatchHeader.size + payload.count
-        guard size <= rules.sizeMax else { throw .tooLarge(size: size, max: rules.sizeMax) }
-        // The records do not depend on the codec, so only the header and the packing are new.
+        guard size <= sizeMax else { throw .tooLarge(size: size, max: sizeMax) }
         do { return try RecordBatchView(header.batch(with: payload)) } catch {
             preconditionFailure("a batch with a checked header is one")
         }
+    }
+
+    /// A copy of `records`, which `RecordScan` has checked, with the offset deltas 0, 1, 2 ….
+    private static func renumbered(_ records: SharedBytes, count: Int32) -> SharedBytes {
+        var reader = ByteReader(records)
+        var writer = ByteWriter(capacity: records.count + Int(count))
+        do throws(DecodeError) {
+            for index in 0..<count {
+                let length = Int(try reader.varint())
+                let start = reader.position
+                _ = try reader.int8()
+                _ = try reader.varlong()
+                let head = records[start..<reader.position]
+                _ = try reader.varint()
+                let tail = records[reader.position..<start + length]
+                try reader.skip(tail.count)
+                writer.varint(
+                    Int32(clamping: head.count + ByteWriter.sizeOfVarint(index) + tail.count))
+                writer.bytes(head)
+                writer.varint(index)
+                writer.bytes(tail)
+            }
+        } catch {
+            preconditionFailure("the records were checked before: \(error)")
+        }
+        return writer.finish()
     }
 }
 
 extension RecordBatchAttributes {
     /// A delete horizon, or a bit that is not assigned.
     fileprivate var hasBitsOnlyBrokersSet: Bool { rawValue & ~0b11_1111 != 0 }
+
+    fileprivate mutating func clearBitsOnlyBrokersSet() { rawValue &= 0b11_1111 }
 
     fileprivate mutating func set(_ codec: CompressionCodec) {
         rawValue = rawValue & ~7 | Int16(codec.rawValue)

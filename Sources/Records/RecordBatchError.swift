@@ -36,8 +36,6 @@ public enum RecordFault: Hashable, Sendable {
     case invalidLength
     /// A varint longer than its type allows.
     case invalidVarint
-    /// An attribute bit is set; none is assigned.
-    case unknownAttributes
     /// Its offset does not lie inside its batch or does not follow the one before.
     case offsetOutOfOrder
     /// Its timestamp is outside what 64 bits hold.

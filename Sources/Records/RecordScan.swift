@@ -7,6 +7,8 @@ struct RecordScan {
     private(set) var maxTimestamp = Timestamp.none
     private(set) var maxTimestampOffsetDelta: Int32 = 0
     private(set) var rejections: [RecordRejection] = []
+    /// True if the offset deltas are not 0, 1, 2 …, so that the records must be renumbered.
+    private(set) var hasWrongOffsets = false
 
     private let header: RecordBatchHeader
     private let isCompacted: Bool
@@ -27,7 +29,7 @@ struct RecordScan {
         }
     }
 
-    /// Checks every record: lengths, attributes, offsets 0, 1, 2 …, and what the topic asks.
+    /// Checks every record: its lengths, and the topic's rules for keys and timestamps.
     ///
     /// Stops at the first record that is malformed, or when `BatchValidator.rejectionsMax` were
     /// refused.
@@ -41,9 +43,6 @@ struct RecordScan {
                 do { fields = try RecordFields(&reader) } catch {
                     throw .malformedRecord(index: Int(index), RecordFault(error))
                 }
-                guard fields.attributes == 0 else {
-                    throw .malformedRecord(index: Int(index), .unknownAttributes)
-                }
                 try check(fields.timestampDelta, fields.offsetDelta, fields.keyCount, at: index)
             }
             if rejections.count >= BatchValidator.rejectionsMax { return }
@@ -55,9 +54,7 @@ struct RecordScan {
     private mutating func check(
         _ timestampDelta: Int64, _ offsetDelta: Int32, _ keyCount: Int, at index: Int32
     ) throws(RecordBatchError) {
-        guard offsetDelta == index else {
-            throw .malformedRecord(index: Int(index), .offsetOutOfOrder)
-        }
+        if offsetDelta != index { hasWrongOffsets = true }
         let (time, overflow) = header.baseTimestamp.rawValue.addingReportingOverflow(timestampDelta)
         if overflow { throw .malformedRecord(index: Int(index), .timestampOverflow) }
         if isCompacted, keyCount < 0 { reject(index, .missingKey) }

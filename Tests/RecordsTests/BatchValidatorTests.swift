@@ -99,10 +99,37 @@ struct BatchValidatorTests {
     @Test func `refuses what only brokers write`() {
         let control = forged(Goldens.plain) { $0[22] |= 0x20 }
         #expect(rejection(control) == .controlBatch)
+    }
+
+    @Test func `accepts and clears the delete horizon bit and unassigned attribute bits`() throws {
         let horizon = forged(Goldens.plain) { $0[22] |= 0x40 }
-        #expect(rejection(horizon) == .unknownAttributes(0x40))
-        let future = forged(Goldens.plain) { $0[21] = 0x01 }
-        #expect(rejection(future) == .unknownAttributes(0x100))
+        #expect(try validate(horizon).batch.bytes == Goldens.plain)
+        let future = forged(Goldens.gzip) { $0[21] = 0x01 }
+        #expect(try validate(future).batch.bytes == Goldens.gzip)
+    }
+
+    @Test(arguments: CompressionCodec.allCases, [0, -7, 100_000] as [Int32])
+    mutating func `renumbers records that all have the same offset delta`(
+        codec: CompressionCodec, delta: Int32
+    ) throws {
+        // From the 65th record on the correct delta takes two bytes.
+        var options = RecordBatchBuilder.Options()
+        options.compression = codec
+        var builder = RecordBatchBuilder(options)
+        var writer = ByteWriter(capacity: 1024)
+        for number in 0..<200 as Range<UInt8> {
+            builder.append(timestamp: Self.now, key: nil, value: SharedBytes([number]))
+            writer.varint(Int32(6 + ByteWriter.sizeOfVarint(delta)))
+            writer.zeros(2)
+            writer.varint(delta)
+            writer.bytes(SharedBytes([1, 2, number, 0]))
+        }
+        let expected = try RecordBatchView(builder.finish())
+        let sent = expected.header.batch(with: try codec.compress(writer.finish()))
+        if codec == .none { rules.sizeMax = sent.count }
+        let stored = try validate(sent).batch
+        #expect(stored.isCRCValid() && stored.compression == codec)
+        #expect(try records(stored) == records(expected))
     }
 
     @Test func `wants producer ids with epoch and sequence`() {
@@ -243,9 +270,9 @@ struct BatchValidatorTests {
             return self.rejection(header.batch(with: packed))
         }
         #expect(try rejection { _ in } == nil)
-        #expect(try rejection { $0[2] = 1 }?.errorCode == .invalidRecord, "an attribute is set")
+        #expect(try rejection { $0[2] = 1 } == nil, "record attributes are ignored")
         #expect(try rejection { $0.append(0) } == .malformed(.trailingBytes(1)))
-        #expect(try rejection { $0[4] = 2 }?.errorCode == .invalidRecord, "the first offset is 1")
+        #expect(try rejection { $0[4] = 2 } == nil, "a first offset of 1 is renumbered")
         #expect(try rejection { $0.removeLast() }?.errorCode == .invalidRecord)
         #expect(try rejection { $0[5] = 0x7f }?.errorCode == .invalidRecord, "a key of -64 bytes")
     }
