@@ -29,6 +29,7 @@ extension GroupShard {
         _ request: StreamsHeartbeat, _ ticket: Ticket, _ turn: inout Turn
     ) throws(ConsumerFault) {
         let id = request.groupID
+        streams.endpointEpochReceived(request.endpointEpoch, from: request.memberID, in: id)
         var draft = try streamsDraft(for: request)
         let isFirst = draft.group.members.isEmpty
         let hasTopology = try draft.take(request.topology)

@@ -80,7 +80,7 @@ extension GroupShard {
     /// The partition is loaded: the members' sessions begin, and the time of those who must give up tasks. What changed
     /// without a target gets one.
     mutating func streamsLoaded(_ turn: inout Turn) {
-        streams.loaded(at: turn.time)
+        streams.loaded()
         for id in streams.ids {
             for member in streams.groups[id]?.membersInOrder ?? [] {
                 keepTime(of: member, inStreams: id, &turn)

@@ -221,6 +221,37 @@ struct ShareGroupTests {
         #expect(clock == .zero || one.epoch > epochs[2])
     }
 
+    @Test func `the first epoch is 1 whatever the clock and other groups' epochs are`() throws {
+        let play = try play()
+        play.clockOffset = .seconds(1_800_000_000)
+        #expect(play.shareConsumer("one").epoch < 5)
+        var deleted = DeletedShareGroups()
+        deleted.add("other", lastEpoch: 40)
+        #expect(deleted.epochBeforeFirst(of: "s", at: play.time) == 0)
+    }
+
+    @Test func `a recreated group's epoch has a top byte of 0`() {
+        let time = Timestamp(1_800_000_000_000)
+        var deleted = DeletedShareGroups()
+        deleted.add("compacted", lastEpoch: 0)
+        deleted.add("large", lastEpoch: 62_000_000)
+        let first = deleted.epochBeforeFirst(of: "compacted", at: time)
+        #expect((1 << 20..<1 << 24).contains(first))
+        #expect(deleted.epochBeforeFirst(of: "compacted", at: time + .seconds(9)) != first)
+        #expect(deleted.epochBeforeFirst(of: "large", at: time) == 0)
+    }
+
+    @Test func `only a limited number of deleted groups is remembered`() {
+        var deleted = DeletedShareGroups()
+        for number in 0...2 * DeletedShareGroups.rememberedMin {
+            deleted.add("\(number)", lastEpoch: 7)
+        }
+        #expect(deleted.epochBeforeFirst(of: "0", at: Timestamp(0)) == 0)
+        #expect(
+            deleted.epochBeforeFirst(of: "\(DeletedShareGroups.rememberedMin)", at: Timestamp(0))
+                == 7)
+    }
+
     @Test func `and groups of other kinds do not take each other's names`() throws {
         let play = try play()
         var one = play.shareConsumer("one")

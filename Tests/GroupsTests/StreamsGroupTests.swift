@@ -295,6 +295,21 @@ struct StreamsGroupTests {
         #expect(found.first?.active.first?.partitions.count == 2)
     }
 
+    @Test func `a new coordinator sends the endpoints again, with a small epoch`() throws {
+        let play = try play()
+        var threads = [StreamsThread("one"), StreamsThread("two")]
+        threads[0].endpoint = StreamsEndpoint(host: "h", port: 1)
+        play.settle(&threads)
+        let next = play.successor()
+        for index in threads.indices {
+            next.beat(&threads[index])
+            #expect(threads[index].reply.endpoints?.count == 1)
+            #expect(threads[index].endpointEpoch < 100)
+        }
+        next.beat(&threads[1])
+        #expect(threads[1].reply.endpoints == nil)
+    }
+
     @Test func `has a large target made away from the loop`() throws {
         var settings = Play.promptStreams
         settings.streams.offloadMin = 8

@@ -11,8 +11,7 @@ struct ShareGroups: Sendable {
     /// What share coordinators were asked to do and have not answered, by group.
     private var underway: [String: [Errand]] = [:]
     private var nextTask: UInt64 = 0
-    /// The highest epoch of the groups that have ended here.
-    private var endedEpoch: Int32 = 0
+    private var deleted = DeletedShareGroups()
     /// Rebalances that wait for their target. Not stored.
     private var open: [String: OpenRebalance] = [:]
 
@@ -30,17 +29,12 @@ struct ShareGroups: Sendable {
     func has(_ group: String) -> Bool { groups[group] != nil }
     func isEmpty(_ group: String) -> Bool { groups[group]?.members.isEmpty ?? true }
 
-    /// A group that begins, at an epoch that no group of its name has had: leaders of partitions may still know one,
-    /// and what they store for it must not count for its namesake. So epochs begin with the seconds since `firstDay`.
+    /// A new group. Its epochs start at 1, unless a deleted group had the same id (see `DeletedShareGroups`).
     func begin(_ id: String, at time: Timestamp) -> ShareGroup {
         var group = ShareGroup(id: id)
-        let seconds = max((time - Self.firstDay).inMilliseconds / 1000, 0)
-        group.epoch = max(Int32(clamping: seconds), endedEpoch)
+        group.epoch = deleted.epochBeforeFirst(of: id, at: time)
         return group
     }
-
-    /// 2025-01-01: the seconds since then can be told until 2093.
-    static let firstDay = Timestamp(1_735_689_600_000)
 
     var listing: [GroupListing] {
         groups.values.map {
@@ -118,7 +112,7 @@ struct ShareGroups: Sendable {
         let id = record.groupID
         switch record {
         case .group(_, nil):
-            endedEpoch = max(endedEpoch, groups[id]?.epoch ?? 0)
+            deleted.add(id, lastEpoch: groups[id]?.epoch ?? 0)
             groups[id] = nil
             stale.remove(id)
             open[id] = nil

@@ -16,6 +16,8 @@ struct StreamsGroups: Sendable {
     private var delays: [String: Instant] = [:]
     /// Who has asked for the end of an application. Not stored, as whoever fails again asks again.
     private(set) var shutdowns: [String: String] = [:]
+    /// The members of each group that have not sent a heartbeat since the partition was loaded. It only shrinks.
+    private var inheritedMembers: [String: Set<String>] = [:]
 
     var count: Int { groups.count }
     var ids: [String] { groups.keys.sorted() }
@@ -99,11 +101,22 @@ struct StreamsGroups: Sendable {
         if has(group), shutdowns[group] == nil { shutdowns[group] = member }
     }
 
-    /// The partition is loaded. What members were told of endpoints before must not look like what they are told next:
-    /// so the count goes on from the seconds since 2025.
-    mutating func loaded(at time: Timestamp) {
-        let seconds = max((time - ShareGroups.firstDay).inMilliseconds / 1000, 0)
-        for id in ids { groups[id]?.endpointEpoch = Int32(clamping: seconds) }
+    /// The partition is loaded. Endpoint epochs are not stored, so the members hold epochs of another coordinator.
+    mutating func loaded() {
+        for (id, group) in groups where !group.members.isEmpty {
+            inheritedMembers[id] = Set(group.members.values.map(\.id))
+        }
+    }
+
+    /// Handles the endpoint epoch in a member's heartbeat. The group's epoch moves past one that a previous coordinator
+    /// issued, so that the two are never equal and the member receives the current endpoints.
+    mutating func endpointEpochReceived(_ epoch: Int32, from member: String, in group: String) {
+        guard inheritedMembers[group]?.remove(member) != nil else { return }
+        if inheritedMembers[group]?.isEmpty == true { inheritedMembers[group] = nil }
+        guard let current = groups[group]?.endpointEpoch, epoch >= current, epoch < .max else {
+            return
+        }
+        groups[group]?.endpointEpoch = epoch + 1
     }
 
     // MARK: Offsets

@@ -1,0 +1,36 @@
+internal import Model
+
+/// The last epochs of recently deleted share groups, rebuilt from their tombstones when the coordinator loads.
+///
+/// The group epoch is also the state epoch of the group's share partitions. A partition leader may still cache the state
+/// of a deleted group, and only a different epoch fences its writes. So a group that is created again under the same id
+/// continues the epochs of the deleted one. Any other group starts at 1.
+///
+/// New groups stay far below 2^24: librdkafka's share consumer relies on the top byte of the member epoch being 0.
+struct DeletedShareGroups: Sendable {
+    /// The number of deletions that are remembered at least; at most twice as many are.
+    static let rememberedMin = 1_000
+    /// The epochs at which a group may start if the last epoch of the deleted group was compacted away.
+    private static let fallbackEpochs: Range<Int32> = (1 << 20)..<(1 << 22)
+    /// A deleted group that had reached this epoch is not continued. Its successor never gets that far from 1.
+    private static let continuedMax: Int32 = 1 << 23
+
+    /// Last epochs by group id, 0 if unknown. When `recent` is full it replaces `older`.
+    private var recent: [String: Int32] = [:]
+    private var older: [String: Int32] = [:]
+
+    /// Records a deletion. `lastEpoch` is 0 if only the group's tombstone is left in the log.
+    mutating func add(_ id: String, lastEpoch: Int32) {
+        if recent.count >= Self.rememberedMin { (older, recent) = (recent, [:]) }
+        recent[id] = lastEpoch
+    }
+
+    /// The epoch of a new group before its first bump.
+    func epochBeforeFirst(of id: String, at time: Timestamp) -> Int32 {
+        guard let last = recent[id] ?? older[id], last < Self.continuedMax else { return 0 }
+        guard last <= 0 else { return last }
+        // The clock yields a value that repeats only after 36 days.
+        let seconds = max(time.rawValue / 1000, 0)
+        return Self.fallbackEpochs.lowerBound + Int32(seconds % Int64(Self.fallbackEpochs.count))
+    }
+}
