@@ -16,8 +16,8 @@ public struct BrokerSettings: Sendable {
         self.fromFile = fromFile
     }
 
-    /// Replaces both dynamic layers by what the metadata says. What is unknown, wrong or not dynamic is left
-    /// out and returned, so that it can be reported.
+    /// Replaces both dynamic layers by what the metadata says. Invalid values and read-only settings are left
+    /// out and returned, so that they can be logged. Unknown keys are kept and have no effect.
     public mutating func replaceDynamic(
         clusterDefault: [String: String], own: [String: String]
     ) -> [SettingProblem] {
@@ -44,7 +44,7 @@ public struct BrokerSettings: Sendable {
     /// The value in force, where it comes from and what else would have given it.
     /// Nil if the table does not know `name`.
     public func resolve(_ name: String) -> ResolvedSetting? {
-        guard case .known(let row) = Settings.recognize(name) else { return nil }
+        guard let row = Settings.broker(withListenerPrefix: name) else { return nil }
         let setting = row.name == name ? row : row.renamed(name)
         let synonyms = places(of: setting)
         return ResolvedSetting(
@@ -57,8 +57,7 @@ public struct BrokerSettings: Sendable {
     public var namesOfListeners: [String] {
         Set([dynamicOwn, dynamicDefault, fromFile].joined().map(\.key)).filter { name in
             guard Settings.splitListenerPrefix(name) != nil else { return false }
-            if case .known = Settings.recognize(name) { return true }
-            return false
+            return Settings.broker(withListenerPrefix: name) != nil
         }.sorted()
     }
 

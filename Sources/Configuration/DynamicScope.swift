@@ -3,40 +3,30 @@ public enum DynamicScope: Sendable {
     case clusterDefault
     case broker
 
-    /// The canonical text of a value to be set at run time, or why it is refused: unknown names, names that
-    /// only a restart changes, and per-broker names as cluster default.
+    /// Returns the canonical text of a dynamic value. The value of an unknown key is returned unchanged: Kafka stores such
+    /// keys for plug-ins.
     ///
-    /// With `eligibleLeaderReplicas` on, `min.insync.replicas` is the cluster's or a topic's, never one
-    /// broker's (KIP-966): the controller reasons with one value.
+    /// - Parameter eligibleLeaderReplicas: if true, `min.insync.replicas` cannot be set for a single broker (KIP-966).
+    /// - Throws: if the value is invalid, the setting is read-only, or a per-broker setting is set as the cluster default.
     public static func check(
         _ name: String, _ value: String, in scope: DynamicScope,
         eligibleLeaderReplicas: Bool = false
     ) throws(SettingProblem) -> String {
-        let setting = try changeable(name, in: scope, eligibleLeaderReplicas)
-        return try setting.check(value)
-    }
-
-    /// The setting behind `name` if it may be changed, or removed, in `scope` at run time.
-    public static func changeable(
-        _ name: String, in scope: DynamicScope, _ eligibleLeaderReplicas: Bool = false
-    ) throws(SettingProblem) -> Setting {
-        guard case .known(let setting) = Settings.recognize(name) else {
-            throw SettingProblem(name, value: nil, allowed: "a known broker configuration")
-        }
+        guard let setting = Settings.broker(withListenerPrefix: name) else { return value }
         switch (setting.update, scope) {
         case (.readOnly, _):
             throw SettingProblem(
-                name, value: nil, allowed: "set in server.properties: it changes with a restart")
+                cannotUpdate: name, allowed: "set in server.properties, followed by a restart")
         case (.perBroker, .clusterDefault):
-            throw SettingProblem(name, value: nil, allowed: "set for one broker, not for all")
+            throw SettingProblem(cannotUpdate: name, allowed: "set for one broker, not for all")
         case (.perBroker, .broker), (.clusterWide, _): break
         }
         if eligibleLeaderReplicas, name == "min.insync.replicas", scope == .broker {
             throw SettingProblem(
-                name, value: nil,
+                cannotUpdate: name,
                 allowed:
                     "set per topic or for the whole cluster while eligible leader replicas are on")
         }
-        return setting
+        return try setting.check(value)
     }
 }

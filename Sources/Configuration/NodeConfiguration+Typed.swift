@@ -105,13 +105,6 @@ extension NodeConfiguration {
     /// The largest request; longer ones close the connection.
     public var requestMaxBytes: Int { settings.int("socket.request.max.bytes") }
     public var connectionsMaxIdle: Duration? { settings.limit("connections.max.idle.ms") }
-    public var connectionsMax: Int { settings.int("max.connections") }
-    public var connectionsMaxPerAddress: Int { settings.int("max.connections.per.ip") }
-    /// Addresses with a limit of their own.
-    public var connectionsMaxByAddress: [String: Int] {
-        SettingRule.connectionCounts(settings.text("max.connections.per.ip.overrides") ?? "")
-            ?? [:]
-    }
 
     /// Where metrics and readiness are served over HTTP; nil for nowhere.
     public var httpListener: HostAndPort? {

@@ -7,11 +7,21 @@ public struct SettingProblem: Error, Hashable, Sendable, CustomStringConvertible
     public let allowed: String
     /// Of what kind of thing the setting would be, if it is none.
     private var unknownTo: String?
+    /// True if the setting cannot be changed dynamically in the requested way, whatever the value.
+    private var isForbiddenUpdate = false
 
     public init(_ name: String, value: String?, allowed: String) {
         self.name = name
         self.value = value
         self.allowed = allowed
+    }
+
+    /// A dynamic update that is not allowed for any value.
+    ///
+    /// - Parameter allowed: how the setting can be changed, as a phrase that follows "must be".
+    public init(cannotUpdate name: String, allowed: String) {
+        self.init(name, value: nil, allowed: allowed)
+        isForbiddenUpdate = true
     }
 
     /// A topic has no such setting.
@@ -39,6 +49,9 @@ public struct SettingProblem: Error, Hashable, Sendable, CustomStringConvertible
     public var description: String {
         if let unknownTo {
             return "Unknown \(unknownTo) config name: \(name); must be \(allowed)"
+        }
+        if isForbiddenUpdate {
+            return "Cannot update these configs dynamically: \(name). It must be \(allowed)."
         }
         guard let value else { return "Missing configuration \(name): must be \(allowed)" }
         return "Invalid value \(value) for configuration \(name): must be \(allowed)"

@@ -26,16 +26,7 @@ extension Settings {
 
     /// Recognises a broker's setting, with or without a listener's prefix.
     public static func recognize(_ name: String) -> Recognition {
-        if let setting = broker(name) { return .known(setting) }
-        if let (_, bare) = splitListenerPrefix(name) {
-            if let setting = broker(bare) { return .known(setting) }
-            // listener.name.<listener>.<mechanism>.<setting>, as SASL has it.
-            if let dot = bare.firstIndex(of: "."),
-                let setting = broker(String(bare[bare.index(after: dot)...]))
-            {
-                return .known(setting)
-            }
-        }
+        if let setting = broker(withListenerPrefix: name) { return .known(setting) }
         let prefixes = ["config.providers.", "rsm.config.", "rlmm.config.", "metrics.context."]
         if prefixes.contains(where: name.hasPrefix) { return .passedThrough }
         if name.hasPrefix("zookeeper.") {
@@ -43,6 +34,15 @@ extension Settings {
         }
         if let advice = gone[name] { return .unknown(hint: "it is gone, \(advice)") }
         return .unknown(hint: nearest(to: name, in: broker).map { "did you mean \($0)?" })
+    }
+
+    /// The broker setting that `name` refers to, with or without a listener prefix; nil if there is none.
+    public static func broker(withListenerPrefix name: String) -> Setting? {
+        if let setting = broker(name) { return setting }
+        guard let (_, bare) = splitListenerPrefix(name) else { return nil }
+        if let setting = broker(bare) { return setting }
+        // listener.name.<listener>.<mechanism>.<setting>, as SASL has it.
+        return bare.firstIndex(of: ".").flatMap { broker(String(bare[bare.index(after: $0)...])) }
     }
 
     /// `listener.name.external.ssl.key.password` → `external`, `ssl.key.password`.

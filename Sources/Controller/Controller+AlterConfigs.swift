@@ -160,6 +160,9 @@ extension Controller {
 // MARK: - Checks
 
 extension Controller {
+    /// The limit of dynamic configs of one broker or of the cluster default, which accept unknown keys.
+    static let configsPerResourceMax = 1_000
+
     /// Checks what the resource would have then; only what is touched must be changeable.
     private func check(
         _ wanted: [String: String], _ touched: [String], of resource: ConfigResource
@@ -173,6 +176,12 @@ extension Controller {
             }
         } catch {
             throw ControllerError(.invalidConfig, error.description)
+        }
+        guard wanted.count <= Self.configsPerResourceMax else {
+            throw ControllerError(
+                .invalidConfig,
+                "A resource can have at most \(Self.configsPerResourceMax) dynamic configs. Delete some first."
+            )
         }
         var checked = wanted
         for name in touched {
@@ -200,30 +209,31 @@ extension Controller {
         _ name: String, _ value: String?, _ resource: ConfigResource
     ) throws(ControllerError) -> String? {
         let scope: DynamicScope = resource.name.isEmpty ? .clusterDefault : .broker
-        if Settings.broker(name)?.update == .readOnly {
+        // With ELR the controller must know the one value that all brokers use (KIP-966).
+        let isGuardedByELR = image.hasEligibleLeaderReplicas && name == "min.insync.replicas"
+        if isGuardedByELR, scope == .broker {
             throw ControllerError(
-                .invalidRequest, "Cannot update these configs dynamically: \(name)")
+                .invalidConfig,
+                "Broker-level \(name) cannot be altered while ELR is enabled. "
+                    + "Set it per topic or for the whole cluster.")
+        }
+        guard let value else {
+            guard isGuardedByELR else { return nil }
+            throw ControllerError(
+                .invalidConfig,
+                "Cluster-level \(name) cannot be removed while ELR is enabled. Set another value instead."
+            )
+        }
+        guard max(name.utf8.count, value.utf8.count) <= Int(Int16.max) else {
+            throw ControllerError(
+                .invalidConfig, "A config key or value is longer than \(Int16.max) bytes.")
         }
         do throws(SettingProblem) {
-            let setting = try DynamicScope.changeable(
-                name, in: scope, image.hasEligibleLeaderReplicas)
-            guard let value else {
-                try checkRemovable(name, in: scope)
-                return nil
-            }
-            return try setting.check(value)
+            return try DynamicScope.check(name, value, in: scope)
         } catch {
-            throw ControllerError(.invalidConfig, error.description)
+            // Kafka reports invalid broker configs with this code, unlike topic configs (KAFKA-13609).
+            throw ControllerError(.invalidRequest, error.description)
         }
-    }
-
-    /// The cluster's own value is all that stands between ELR and the files of the nodes (KIP-966).
-    private func checkRemovable(_ name: String, in scope: DynamicScope) throws(SettingProblem) {
-        guard image.hasEligibleLeaderReplicas, scope == .clusterDefault else { return }
-        guard name == "min.insync.replicas" else { return }
-        throw SettingProblem(
-            name, value: nil, allowed: "changed, not removed, while eligible leader replicas are on"
-        )
     }
 
     /// Who was eligible under another `min.insync.replicas` may not be under the new one (KIP-966).

@@ -204,7 +204,8 @@ struct NodeConfigurationTests {
 
     @Test func `has limits of connections for single addresses`() throws {
         let node = try parse("max.connections.per.ip.overrides=127.0.0.1:6, [::1]:0,fe80::1:3")
-        #expect(node.connectionsMaxByAddress == ["127.0.0.1": 6, "::1": 0, "fe80::1": 3])
+        #expect(
+            ConnectionLimits(node.settings).overrides == ["127.0.0.1": 6, "::1": 0, "fe80::1": 3])
         for wrong in ["localhost:3", "127.0.0.1", "127.0.0.1:many", "127.0.0.1:-1", ":4"] {
             #expect(
                 try refusals("max.connections.per.ip.overrides=" + wrong)

@@ -113,9 +113,7 @@ struct ResolutionTests {
             try DynamicScope.check(
                 "min.insync.replicas", "2", in: .broker, eligibleLeaderReplicas: true)
         }
-        #expect(throws: SettingProblem.self) {
-            try DynamicScope.check("no.such.name", "2", in: .broker)
-        }
+        #expect(try DynamicScope.check("no.such.name", "2", in: .broker) == "2")
     }
 
     @Test func `that cannot be changed is left out of the dynamic layer and reported`() {

@@ -49,6 +49,34 @@ struct SettingsTests {
         #expect(same.records.isEmpty)
     }
 
+    @Test func `unknown broker configs are stored and deleted, within limits`() throws {
+        var cluster = try cluster()
+        for resource in [one, everybody] {
+            #expect(alter(&cluster, resource, [.init("plugin.key", .set, "3")]) == nil)
+            #expect(cluster.image.config("plugin.key", of: resource) == "3")
+            #expect(alter(&cluster, resource, [.init("plugin.key", .delete, nil)]) == nil)
+            #expect(cluster.image.config("plugin.key", of: resource) == nil)
+        }
+        let long = String(repeating: "x", count: 32_768)
+        #expect(alter(&cluster, one, [.init("plugin.key", .set, long)]) == .invalidConfig)
+        let many = (0...Controller.configsPerResourceMax).map {
+            ConfigAlteration.Entry("plugin.\($0)", .set, "1")
+        }
+        #expect(alter(&cluster, one, many) == .invalidConfig)
+    }
+
+    @Test func `a per-broker config is rejected as the cluster default, with the remedy`() throws {
+        var cluster = try cluster()
+        let result = cluster.controller.alterConfigs(
+            [ConfigAlteration(everybody, [.init("ssl.keystore.location", .set, "/k")])],
+            validateOnly: false)
+        #expect(result.response.first?.error?.code == .invalidRequest)
+        #expect(
+            result.response.first?.error?.message
+                == "Cannot update these configs dynamically: ssl.keystore.location. "
+                + "It must be set for one broker, not for all.")
+    }
+
     /// A broker reads the files that its settings name when they are set again (KIP-226).
     @Test func `of a broker is written again when nothing differs`() throws {
         var cluster = try cluster()
@@ -84,8 +112,7 @@ struct SettingsTests {
                 .brokerIdNotRegistered
             ),
             (one, [.init("node.id", .set, "3")], .invalidRequest),
-            (one, [.init("nonsense", .set, "3")], .invalidConfig),
-            (one, [.init("log.retention.ms", .set, "x")], .invalidConfig),
+            (one, [.init("log.retention.ms", .set, "x")], .invalidRequest),
             (ConfigResource(ConfigResourceKind(rawValue: 99), "1"), [], .invalidRequest),
         ]
         for (resource, entries, code) in cases {

@@ -21,6 +21,11 @@ enum DescribeConfigsHandler {
 
         /// Whether a resource of that name is this node.
         func isOwn(_ name: String) -> Bool { name == "\(nodeID.rawValue)" }
+
+        /// The dynamic configs of a resource. A group or subscription can have them without existing.
+        func overrides(_ kind: ConfigResourceKind, _ name: String) -> [String: String] {
+            image.dictionary(of: ConfigResource(kind, name))
+        }
     }
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
@@ -54,7 +59,9 @@ enum DescribeConfigsHandler {
         result.resourceType = resource.resourceType
         result.resourceName = resource.resourceName
         result.errorMessage = nil
-        let settings: [ResolvedSetting]
+        let entries: [DescribedSetting]
+        // An empty list of keys requests all of them, like a null list.
+        let wanted = resource.configurationKeys.flatMap { $0.isEmpty ? nil : Set($0) }
         switch ConfigResourceKind(rawValue: resource.resourceType) {
         case .topic:
             guard TopicName.fault(in: resource.resourceName) == nil else {
@@ -65,11 +72,11 @@ enum DescribeConfigsHandler {
                 result.errorCode = .unknownTopicOrPartition
                 return result
             }
-            settings = topicSettings(resource.resourceName, view)
-        case .broker where resource.resourceName.isEmpty || view.isOwn(resource.resourceName):
-            settings = brokerSettings(isDefault: resource.resourceName.isEmpty, view)
+            entries = view.settings.topicEntries(view.overrides(.topic, resource.resourceName))
+        case .broker where resource.resourceName.isEmpty:
+            entries = view.settings.clusterDefaultEntries
+        case .broker where view.isOwn(resource.resourceName): entries = view.settings.brokerEntries
         case .brokerLogger where view.isOwn(resource.resourceName):
-            let wanted = resource.configurationKeys.map(Set.init)
             result.configs = LoggerLevels.described(view.logging)
                 .filter { wanted?.contains($0.name) ?? true }
             return result
@@ -85,47 +92,25 @@ enum DescribeConfigsHandler {
                 result.errorMessage = "Group name must not be empty"
                 return result
             }
-            settings = groupSettings(resource.resourceName, view)
+            entries = view.settings.groupEntries(view.overrides(.group, resource.resourceName))
+        case .clientMetrics where resource.resourceName.isEmpty:
+            result.errorCode = .invalidRequest
+            result.errorMessage = "Client metrics subscription name must not be empty"
+            return result
         case .clientMetrics:
-            settings = ResolvedSetting.clientMetrics(
-                view.image.dictionary(of: ConfigResource(.clientMetrics, resource.resourceName)))
+            entries = DescribedSetting.clientMetrics(
+                view.overrides(.clientMetrics, resource.resourceName))
         default:
             result.errorCode = .invalidRequest
             result.errorMessage = "resource type \(resource.resourceType) is not served"
             return result
         }
-        let wanted = resource.configurationKeys.map(Set.init)
         result.configs =
-            settings
-            .filter { wanted?.contains($0.setting.name) ?? true }
-            .filter { !$0.setting.isInternal || $0.source != .standard }
+            entries
+            .filter { wanted?.contains($0.name) ?? true }
+            .filter { $0.setting?.isInternal != true || $0.source != .standard }
             .map { .init($0, request) }
         return result
-    }
-
-    private static func topicSettings(_ topic: String, _ view: View) -> [ResolvedSetting] {
-        let overrides = view.image.dictionary(of: ConfigResource(.topic, topic))
-        return Settings.topic.compactMap {
-            TopicConfiguration.resolve(
-                $0.name, overrides: overrides, broker: view.settings)
-        }
-    }
-
-    /// A group need not exist to be set up.
-    private static func groupSettings(_ group: String, _ view: View) -> [ResolvedSetting] {
-        let overrides = view.image.dictionary(of: ConfigResource(.group, group))
-        return Settings.group.compactMap {
-            GroupOverrides.resolve($0.name, overrides: overrides, broker: view.settings)
-        }
-    }
-
-    /// The cluster's default shows only what was set at run time.
-    private static func brokerSettings(isDefault: Bool, _ view: View) -> [ResolvedSetting] {
-        let names =
-            isDefault
-            ? view.settings.dynamicDefault.keys.sorted()
-            : Settings.broker.map(\.name) + view.settings.namesOfListeners
-        return names.compactMap { view.settings.resolve($0) }
     }
 }
 
@@ -150,18 +135,19 @@ extension DescribeConfigsHandler.View {
 }
 
 extension DescribeConfigsResponse.DescribeConfigsResourceResult {
-    fileprivate init(_ resolved: ResolvedSetting, _ request: DescribeConfigsRequest) {
+    fileprivate init(_ entry: DescribedSetting, _ request: DescribeConfigsRequest) {
         self.init()
-        let isSensitive = resolved.setting.isSensitive
-        name = resolved.setting.name
-        value = isSensitive ? nil : resolved.value
-        readOnly = resolved.isReadOnly
-        configSource = resolved.source.rawValue
+        let isSensitive = entry.isSensitive
+        name = entry.name
+        value = isSensitive ? nil : entry.value
+        readOnly = entry.isReadOnly
+        configSource = entry.source.rawValue
         self.isSensitive = isSensitive
-        configType = resolved.setting.kind.rawValue
-        documentation = request.includeDocumentation ? resolved.setting.documentation : nil
+        // 0 is the type UNKNOWN.
+        configType = entry.setting?.kind.rawValue ?? 0
+        documentation = request.includeDocumentation ? entry.setting?.documentation : nil
         guard request.includeSynonyms else { return }
-        synonyms = resolved.synonyms.map {
+        synonyms = entry.synonyms.map {
             var synonym = DescribeConfigsResponse.DescribeConfigsSynonym()
             synonym.name = $0.name
             synonym.value = isSensitive ? nil : $0.value

@@ -73,9 +73,7 @@ public final class Node: Sendable {
         logins = NodeLogins(configuration, world, log)
         coordinatorWork = CoordinatorWork(
             threads: configuration.settings.int("group.coordinator.background.threads"))
-        connections = ConnectionLimit(
-            max: configuration.connectionsMax, perAddress: configuration.connectionsMaxPerAddress,
-            exceptions: configuration.connectionsMaxByAddress)
+        connections = ConnectionLimit(configuration.settings)
         let bytesMax = configuration.settings.int("queued.max.request.bytes")
         requestBudget = RequestBudget(
             limit: bytesMax > 0
@@ -129,23 +127,22 @@ public final class Node: Sendable {
 
 /// How many connections are admitted, in all and per address (`max.connections`, KIP-402). From any loop.
 final class ConnectionLimit: Sendable {
-    private let max: Int
-    private let perAddress: Int
-    /// Addresses with a limit of their own.
-    private let exceptions: [String: Int]
+    private let limits: Mutex<ConnectionLimits>
     private let counts = Mutex<(all: Int, byAddress: [String: Int])>((0, [:]))
 
-    init(max: Int, perAddress: Int, exceptions: [String: Int] = [:]) {
-        self.max = max
-        self.perAddress = perAddress
-        self.exceptions = exceptions
+    init(_ settings: BrokerSettings) { limits = Mutex(ConnectionLimits(settings)) }
+
+    /// Applies dynamic configs to new connections. Open connections stay open.
+    func settingsChanged(_ settings: BrokerSettings) {
+        limits.withLock { $0 = ConnectionLimits(settings) }
     }
 
     /// Counts a connection if it may stay.
     func admit(_ address: String) -> Bool {
-        counts.withLock { counts in
+        let (max, ownMax) = limits.withLock { ($0.total, $0.limit(of: address)) }
+        return counts.withLock { counts in
             let own = counts.byAddress[address, default: 0]
-            guard counts.all < max, own < exceptions[address] ?? perAddress else { return false }
+            guard counts.all < max, own < ownMax else { return false }
             counts.all += 1
             counts.byAddress[address] = own + 1
             return true

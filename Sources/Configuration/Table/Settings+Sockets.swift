@@ -28,17 +28,14 @@ extension Settings {
             "New connections a second. Accepted, without effect."),
         .int(
             "max.connections", .max, valid: .atLeast(0), update: .clusterWide,
-            "Connections of a broker, as server.properties says; at run time, or with a listener's "
-                + "prefix, accepted without effect."),
+            "Maximum number of connections of a broker. With a listener prefix it has no effect."),
         .int(
             "max.connections.per.ip", .max, valid: .atLeast(0), update: .clusterWide,
-            "Connections from one address, as server.properties says; at run time accepted without "
-                + "effect."),
+            "Maximum number of connections from one IP address."),
         .string(
             "max.connections.per.ip.overrides", "", valid: .connectionsByAddress,
             update: .clusterWide,
-            "Exceptions to max.connections.per.ip, as server.properties says; at run time accepted "
-                + "without effect."),
+            "Per-address overrides of max.connections.per.ip."),
         .int(
             "num.network.threads", 3, valid: .atLeast(1), update: .clusterWide,
             "Kafka's network threads. Accepted; Martlet's loops are as many as there are "
