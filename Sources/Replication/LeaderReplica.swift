@@ -256,6 +256,12 @@ public struct LeaderReplica: Sendable {
     /// end of the log may be older than what a former leader said (KIP-207).
     public var isHighWatermarkCurrent: Bool { highWatermark >= epochStart }
 
+    /// True if the leader's own log alone determines the high watermark: no follower is in the maximal ISR or leaving
+    /// it, and `min.insync.replicas` is satisfied.
+    public var commitsWithoutFollowers: Bool {
+        hasEnoughInSync && !followers.contains { inMaximalISR($0.id) || leaving.contains($0.id) }
+    }
+
     /// Where a follower's log ends as far as known, for lag metrics.
     public func acknowledgedEnd(of follower: BrokerID) -> Offset? {
         followers.first { $0.id == follower }?.acknowledgedEnd

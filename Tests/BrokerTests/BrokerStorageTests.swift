@@ -35,6 +35,16 @@ struct BrokerStorageTests {
         #expect(place(2) == ["/c", "/c"])
     }
 
+    @Test func `a replica is created in its preferred directory, once and while that is online`() {
+        let name = TopicPartition("orders", 0)
+        storage.prefer(storage.directories[2], for: name)
+        #expect(storage.place(name)?.path == "/c")
+        #expect(storage.place(name)?.path == "/a")
+        storage.prefer(storage.directories[2], for: name)
+        #expect(storage.directories[2].fail())
+        #expect(storage.place(name)?.path == "/b")
+    }
+
     @Test func `take none once they have failed`() {
         #expect(storage.directories[1].fail())
         #expect(place(3) == ["/a", "/c", "/a"])

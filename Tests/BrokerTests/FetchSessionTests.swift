@@ -97,6 +97,20 @@ struct FetchSessionTests {
         #expect(it.epoch == 2)
     }
 
+    @Test(arguments: [0, 1, 715_827_881, 0x7fff_ffff, .max] as [UInt64])
+    func `a session id is positive and identifies the shard that holds the session`(random: UInt64)
+    {
+        for index in 0..<3 {
+            var cache = FetchSessionCache(slots: 1, shardIndex: index, shardCount: 3)
+            var next = random
+            let session = cache.open(isFollower: false, usesTopicIDs: true, now: .zero) {
+                defer { next &+= 1 }
+                return next
+            }
+            #expect(cache.owner(of: session?.id ?? 0) == index)
+        }
+    }
+
     @Test func `is refused when all slots are taken, unless one is old or a follower asks`() {
         var cache = FetchSessionCache(slots: 2)
         var next: UInt64 = 0

@@ -38,4 +38,9 @@ struct InternalTopicsTests {
     @Test func `has the defaults, if it is any other`() {
         #expect(made("orders") == ["partitions": "-1", "replicas": "-1"])
     }
+
+    @Test func `an auto-created topic uses the defaults in the broker's own file`() {
+        let lines = ["num.partitions": "4", "default.replication.factor": "2"]
+        #expect(made("orders", lines) == ["partitions": "4", "replicas": "2"])
+    }
 }

@@ -12,6 +12,7 @@ import kafka.protocol.consumer as consumer
 import kafka.protocol.metadata as metadata
 import kafka.protocol.producer as producing
 from confluent_kafka import Producer
+from confluent_kafka.admin import AdminClient, NewTopic
 from kafka.record.memory_records import MemoryRecordsBuilder
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
@@ -626,9 +627,9 @@ class Protocol(unittest.TestCase):
             found = answer.results[0].configs
             self.assertEqual([entry.name for entry in found], ["retention.ms"])
             self.assertEqual(bool(found[0].documentation), wanted)
-            # 5 is LONG; what it is without a value of its own comes from the default.
+            # 5 is LONG. Kafka lists no synonyms while log.retention.ms is not set.
             self.assertEqual(found[0].config_type, 5)
-            self.assertEqual([s.name for s in found[0].synonyms], ["log.retention.hours"])
+            self.assertEqual((found[0].value, list(found[0].synonyms)), ("604800000", []))
 
     def test_fenced_brokers_and_controllers_are_described(self):
         def brokers(connection, version=2, **fields):
@@ -668,6 +669,21 @@ class Protocol(unittest.TestCase):
                 self.assertEqual(update(version, 0, 1).error_code, INVALID_UPDATE_VERSION)
                 self.assertEqual(update(version, 0, 2).error_code, NONE)
                 self.assertEqual(update(version, 1, 1).error_code, NONE)
+
+
+class ReplicaSessions(unittest.TestCase):
+    def test_followers_log_no_error_when_the_leader_closes_their_empty_session(self):
+        with Cluster(2) as cluster:
+            cluster.start()
+            client = AdminClient({"bootstrap.servers": cluster.bootstrap})
+            producer = Producer({"bootstrap.servers": cluster.bootstrap})
+            for name in (f"short-lived-{number}" for number in range(20)):
+                client.create_topics([NewTopic(name, 2, 2)])[name].result(30)
+                producer.produce(name, b"v")
+                self.assertEqual(producer.flush(30), 0)
+                client.delete_topics([name])[name].result(30)
+            for node in cluster.nodes.values():
+                self.assertNotIn("FETCH_SESSION_ID_NOT_FOUND", node.tail(10_000))
 
 
 if __name__ == "__main__":

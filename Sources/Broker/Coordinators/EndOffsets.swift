@@ -81,7 +81,7 @@ final class EndOffsets {
                     currentLeaderEpoch: .none, reader: .consumer(readCommitted: false, at: nil),
                     version: Self.versions.upperBound))
         }
-        PartitionQuery.run(on: shard, items) { question in
+        PartitionQuery.run(on: shard, items, readsHighWatermark: true) { question in
             .init(index: question.index, error: .unknownTopicOrPartition)
         } ask: { shard, key, question in
             ListOffsetsHandler.answer(shard, key, question)

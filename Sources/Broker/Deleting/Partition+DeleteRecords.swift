@@ -11,6 +11,15 @@ extension Shard {
         _ parts: [DeletionPart], until deadline: Instant,
         for operation: LoopBound<DeletionOperation>
     ) {
+        afterAcknowledgedWrites(to: parts.map(\.key)) {
+            self.advanceLogStarts(parts, until: deadline, for: operation)
+        }
+    }
+
+    private func advanceLogStarts(
+        _ parts: [DeletionPart], until deadline: Instant,
+        for operation: LoopBound<DeletionOperation>
+    ) {
         var waiting: [Partition] = []
         for part in parts {
             let outcome: DeletionOutcome?

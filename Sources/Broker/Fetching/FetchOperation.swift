@@ -137,13 +137,48 @@ final class FetchOperation: ParkedFetch {
     }
 
     private func decide() {
-        if isOverdue || isEnough {
+        if round == 1, needsReadBarrier {
+            awaitAcknowledgedWrites()
+        } else if isOverdue || isEnough {
             answer()
         } else if hasGrown {
             read()
         } else {
             wait()
         }
+    }
+
+    /// True if the response would reach the end of its partitions without records that were already acknowledged. A
+    /// consumer that is catching up is not delayed: it needs another fetch anyway.
+    private var needsReadBarrier: Bool {
+        guard let answers = plan?.answers else { return false }
+        return answers.contains { $0.lacksAcknowledged } && !answers.contains { $0.hasMore }
+    }
+
+    /// Reads again once the acknowledged records are visible.
+    private func awaitAcknowledgedWrites() {
+        guard let plan else { preconditionFailure("a fetch reads before it waits") }
+        let parts = plan.partsByShard.flatMap(\.parts).filter {
+            plan.answers[$0.index].lacksAcknowledged
+        }
+        let partsByShard = home.node.byShard(parts, \.key)
+        phase = .reading(missing: partsByShard.count)
+        let me = LoopBound(self, on: home.loop)
+        for (shard, parts) in partsByShard {
+            home.peers[shard].runGathered { shard in
+                shard.afterAcknowledgedWrites(to: parts.map(\.key)) {
+                    me.runGathered { $0.barrierPassed() }
+                }
+            }
+        }
+    }
+
+    private func barrierPassed() {
+        guard case .reading(let missing) = phase else {
+            preconditionFailure("a fetch stays in the reading phase until its barriers have passed")
+        }
+        phase = .reading(missing: missing - 1)
+        if missing == 1 { read() }
     }
 
     /// Whether what was read is worth an answer.

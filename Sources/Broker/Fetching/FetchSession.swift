@@ -108,6 +108,10 @@ final class FetchSession {
     /// The session is no more. A fetch that waits in it goes on with all partitions.
     func close() { targets.indices.forEach(wake) }
 
+    fileprivate func processEnded() {
+        for use in underWay { use.operation?.processEnded() }
+    }
+
     // MARK: Resting
 
     /// The watch behind which a partition rests; nil while it is awake.
@@ -166,14 +170,30 @@ final class FetchSession {
 ///
 /// When all slots are taken, a session idle for `evictionAge` gives way, or a consumer's to a follower's;
 /// else the newcomer gets none and keeps sending full requests.
+///
+/// A session id identifies the loop that holds the session, so a request on any connection finds it (decision 0081).
 struct FetchSessionCache {
     static let evictionAge = Duration.seconds(120)
 
     private let slots: Int
     private(set) var evictions = 0
     private var sessions: [Int32: FetchSession] = [:]
+    private let shardIndex: Int
+    private let shardCount: Int
 
-    init(slots: Int) { self.slots = slots }
+    init(slots: Int, shardIndex: Int = 0, shardCount: Int = 1) {
+        self.slots = slots
+        self.shardIndex = shardIndex
+        self.shardCount = shardCount
+    }
+
+    /// The index of the shard whose cache holds the session `id` if it exists; nil if no session can have that id.
+    func owner(of id: Int32) -> Int? { id > 0 ? Int(id) % shardCount : nil }
+
+    /// Breaks the reference cycles of the fetches in flight when a simulated process ends.
+    func processEnded() {
+        for session in sessions.values { session.processEnded() }
+    }
 
     var count: Int { sessions.count }
     var partitionCount: Int { sessions.values.reduce(0) { $0 + $1.targets.count } }
@@ -189,7 +209,8 @@ struct FetchSessionCache {
         if sessions.count >= slots, !evict(for: isFollower, now: now) { return nil }
         var id: Int32
         repeat {
-            id = Int32(truncatingIfNeeded: chance() & 0x7fff_ffff)
+            let multiple = Int(chance() % UInt64(Int(Int32.max) / shardCount))
+            id = Int32(multiple * shardCount + shardIndex)
         } while id == 0 || sessions[id] != nil
         let session = FetchSession(
             id: id, isFollower: isFollower, usesTopicIDs: usesTopicIDs, now: now)

@@ -102,6 +102,10 @@ struct FetchAnswer: Sendable {
     private(set) var isCut = false
     /// That limit, not the partition's own, kept whole batches out when they were read: there is no use in waiting.
     var isFull = false
+    /// True if a size limit left out records that the reader may see.
+    var hasMore = false
+    /// True if acknowledged records become visible with the leader's next syncs (see `ReadBarrier`).
+    var lacksAcknowledged = false
     /// Up to where the reader may see, at the time of reading: a change past it is worth waking for.
     var readableEnd: Offset = .none
     /// Present if reading again would bring nothing, and do nothing, until the partition changes.

@@ -14,6 +14,8 @@ extension ReplicaFetcher {
         switch result {
         case .failure(let error):
             failed("\(error)")
+        case .success(let response) where response.errorCode == .fetchSessionIdNotFound:
+            sessionNotFound()
         case .success(let response) where response.errorCode != .none:
             failed(response.errorCode.name)
         case .success(let response):
@@ -49,11 +51,25 @@ extension ReplicaFetcher {
         }
         connection?.close()
         connection = nil
+        resetSession()
+        pause()
+    }
+
+    /// The leader has closed or evicted the session. That is not a failure: the next request opens a new session on the
+    /// same connection (KIP-227).
+    private func sessionNotFound() {
+        // The previous response has already closed the session, and this request was in flight behind it.
+        guard sessionID != 0 else { return pumpSoon() }
+        shard.node.log.debug("fetchSessionEvicted", ["leader": leader.rawValue])
+        resetSession()
+        pause()
+    }
+
+    private func resetSession() {
         sessionID = 0
         sessionEpoch = 0
         forgotten = []
         for member in members.values { member.isTold = false }
-        pause()
     }
 
     func pause() {

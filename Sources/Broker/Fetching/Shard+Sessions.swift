@@ -14,8 +14,7 @@ extension Shard {
     /// The shard that owns all partitions of a request which opens a session. A follower's fetcher asks for those of
     /// one of its loops: with as many loops here they are of one loop too, and the connection does best to live there.
     func owner(ofAllIn request: FetchRequest) -> Int? {
-        // One that replaces another session ends that where it is.
-        guard request.sessionEpoch == 0, request.sessionID == 0 else { return nil }
+        guard request.sessionEpoch == 0 else { return nil }
         var owner: Int?
         for topic in request.topics {
             for partition in topic.partitions {
@@ -26,6 +25,22 @@ extension Shard {
             }
         }
         return owner
+    }
+
+    /// The shard that holds the session of an incremental fetch request; nil for a full fetch request.
+    func owner(ofSessionIn request: FetchRequest) -> Int? {
+        guard request.sessionEpoch != 0, request.sessionEpoch != -1 else { return nil }
+        return sessions.owner(of: request.sessionID)
+    }
+
+    /// Closes a session on the loop that holds it, unless it belongs to another principal.
+    private func closeSession(_ id: Int32, as principal: String) {
+        guard let owner = sessions.owner(of: id) else { return }
+        peers[owner].run { shard in
+            guard shard.sessions[id]?.principal == principal else { return }
+            shard.sessions.remove(id)
+            shard.noteSessions()
+        }
     }
 
     /// Finds, opens or closes the session a request names (KIP-227).
@@ -39,12 +54,11 @@ extension Shard {
             return .granted(FetchSessionUse(asked))
         }
         if request.sessionEpoch == -1 {
-            if isOwn { sessions.remove(request.sessionID) }
-            noteSessions()
+            closeSession(request.sessionID, as: principal)
             return .granted(FetchSessionUse(asked))
         }
         if request.sessionEpoch == 0 {
-            if isOwn { sessions.remove(request.sessionID) }
+            closeSession(request.sessionID, as: principal)
             let use = open(asked, usesTopicIDs: version >= 13, by: reader)
             sessions[use.sessionID]?.principal = principal
             return .granted(use)

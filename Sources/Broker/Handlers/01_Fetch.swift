@@ -20,7 +20,9 @@ enum FetchHandler {
         if reader.isFollower || request.sessionEpoch == -1 && request.sessionID != 0 {
             scope.connection?.makeWay()
         }
-        if reader.isFollower, version >= 13, let owner = shard.owner(ofAllIn: request),
+        let sessionOwner = shard.owner(ofSessionIn: request)
+        if reader.isFollower, version >= 13,
+            let owner = sessionOwner ?? shard.owner(ofAllIn: request),
             owner != shard.index,
             scope.connection?.move(to: shard.peers[owner], with: scope.exchange.frame) == true
         {
@@ -35,31 +37,53 @@ enum FetchHandler {
             isByNode: reader.isFollower || request.replicaState.replicaEpoch >= 0,
             minBytes: min(Int(request.minBytes), maxBytes), maxBytes: maxBytes,
             deadline: shard.loop.now + .milliseconds(max(Int64(request.maxWaitMs), 0)))
-        switch shard.useSession(
-            request, version: version, by: reader, as: scope.exchange.principal)
+        let (exchange, connection) = (scope.exchange, scope.connection)
+        if let sessionOwner, sessionOwner != shard.index {
+            let forwarded = ForwardedFetch(
+                to: shard.peers[sessionOwner], from: connection, on: shard.loop
+            ) { owner, completed in
+                let scope = RequestScope(exchange: exchange, shard: owner, connection: nil)
+                return begin(request, scope, terms, completed: completed)
+            }
+            connection?.park(forwarded)
+        } else if let operation = begin(
+            request, scope, terms, completed: { connection?.mute(for: $0) })
         {
-        case .refused(let error):
-            scope.exchange.respond(
-                pieces: FetchResponseRenderer.render(
-                    version: version, correlationID: scope.exchange.header.correlationID,
-                    error: error, sessionID: 0, topics: [], nodes: []))
-        case .granted(let use): begin(scope, use, terms)
+            connection?.park(operation)
         }
     }
 
-    private static func begin(_ scope: RequestScope, _ use: FetchSessionUse, _ terms: FetchTerms) {
-        let (exchange, shard, connection) = (scope.exchange, scope.shard, scope.connection)
+    /// Serves a request on the loop that holds its session, and returns the operation if it has to wait.
+    ///
+    /// - Parameter completed: called after the response, with its throttle time.
+    private static func begin(
+        _ request: FetchRequest, _ scope: RequestScope, _ terms: FetchTerms,
+        completed: @escaping (Duration) -> Void
+    ) -> FetchOperation? {
+        let (exchange, shard) = (scope.exchange, scope.shard)
+        let use: FetchSessionUse
+        switch shard.useSession(
+            request, version: exchange.version, by: terms.reader, as: exchange.principal)
+        {
+        case .granted(let granted): use = granted
+        case .refused(let error):
+            exchange.respond(
+                pieces: FetchResponseRenderer.render(
+                    version: exchange.version, correlationID: exchange.header.correlationID,
+                    error: error, sessionID: 0, topics: [], nodes: []))
+            completed(.zero)
+            return nil
+        }
         let isFollower = terms.reader.isFollower
         let access = scope.access
         let operation = FetchOperation(home: shard, terms: terms) {
             plan(use, shard, access, terms)
         } finish: { answers in
-            let pause = answer(exchange, shard, use, answers, isFollower: isFollower)
-            connection?.mute(for: pause)
+            completed(answer(exchange, shard, use, answers, isFollower: isFollower))
         }
-        if use.isPartial { use.operation = operation }
+        use.operation = operation
         operation.begin()
-        if !operation.isAnswered { scope.connection?.park(operation) }
+        return operation.isAnswered ? nil : operation
     }
 
     private static func plan(

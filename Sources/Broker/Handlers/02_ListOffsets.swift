@@ -74,7 +74,7 @@ enum ListOffsetsHandler {
             }
         }
         let exchange = scope.exchange
-        PartitionQuery.run(on: shard, items) { question in
+        PartitionQuery.run(on: shard, items, readsHighWatermark: !reader.isFollower) { question in
             Answer(index: question.index, error: .unknownTopicOrPartition)
         } ask: { shard, key, question in
             answer(shard, key, question)

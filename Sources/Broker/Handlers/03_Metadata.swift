@@ -6,28 +6,16 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// Metadata, v0 to v13 (KIP-4, 227, 430, 516, 526). Topics that are asked for by name are made on demand
-/// where that is enabled; the answer waits until they are there.
+/// Metadata, v0 to v13 (KIP-4, 227, 430, 516, 526). If auto-creation is enabled, a request for a missing topic starts its
+/// creation and returns UNKNOWN_TOPIC_OR_PARTITION without waiting, as in Kafka. The client retries.
 enum MetadataHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: MetadataRequest = try scope.request()
         let exchange = scope.exchange
         let shard = scope.shard
         let missing = topicsToCreate(request, exchange.version, shard)
-        guard !missing.isEmpty else {
-            exchange.respond(response(request, exchange, shard))
-            return
-        }
-        let bound = LoopBound(shard, on: shard.loop)
-        shard.cluster?.run { cluster in
-            cluster.topicCreation.create(missing) { failures in
-                bound.run { shard in
-                    shard.whenKnown(missing.filter { failures[$0] == nil }) {
-                        exchange.respond(response(request, exchange, shard, failures))
-                    }
-                }
-            }
-        }
+        if !missing.isEmpty { shard.cluster?.run { $0.topicCreation.autoCreate(missing) } }
+        exchange.respond(response(request, exchange, shard))
     }
 
     private static func topicsToCreate(
@@ -47,8 +35,7 @@ enum MetadataHandler {
     }
 
     private static func response(
-        _ request: MetadataRequest, _ exchange: Exchange, _ shard: Shard,
-        _ failures: [String: ErrorCode] = [:]
+        _ request: MetadataRequest, _ exchange: Exchange, _ shard: Shard
     ) -> MetadataResponse {
         let listener = exchange.listener.name
         var response = MetadataResponse()
@@ -72,7 +59,7 @@ enum MetadataHandler {
         if let asked = request.topics, exchange.version >= 1 || !asked.isEmpty {
             var seen: Set<TopicWish> = []
             for topic in asked where seen.insert(TopicWish(topic)).inserted {
-                response.topics.append(view.topic(topic, failures))
+                response.topics.append(view.topic(topic))
             }
         } else {
             shard.image.forEachTopic { response.topics.append(view.topic($0)) }
@@ -100,7 +87,7 @@ private struct TopicView {
     let showsOperations: Bool
 
     func topic(
-        _ asked: MetadataRequest.MetadataRequestTopic, _ failures: [String: ErrorCode]
+        _ asked: MetadataRequest.MetadataRequestTopic
     ) -> MetadataResponse.MetadataResponseTopic {
         let name = asked.name ?? ""
         if name.isEmpty, !asked.topicID.isZero {
@@ -115,9 +102,8 @@ private struct TopicView {
         var missing = MetadataResponse.MetadataResponseTopic()
         missing.name = name
         missing.errorCode =
-            failures[name]
-            ?? (TopicName.fault(in: name) == nil
-                ? .unknownTopicOrPartition : .invalidTopicException)
+            TopicName.fault(in: name) == nil ? .unknownTopicOrPartition : .invalidTopicException
+        missing.isInternal = InternalTopics.contains(name)
         if showsOperations { missing.topicAuthorizedOperations = AuthorizedOperations.topic }
         return missing
     }

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Controller
 internal import Metadata
 internal import Model
 internal import Ports
@@ -7,7 +8,8 @@ internal import WireMessages
 /// AlterReplicaLogDirs, v1 to v2 (KIP-113): moves replicas of this broker into others of its log directories. Answered
 /// when the moves have begun; DescribeLogDirs shows how far they are.
 ///
-/// A replica that is not here yet is refused; Kafka also notes where it is to be made.
+/// For a replica that this broker does not host yet the request returns an error, and the broker records the directory
+/// in which to create it.
 enum AlterReplicaLogDirsHandler {
     private struct Move: Sendable {
         let name: TopicPartition
@@ -32,12 +34,20 @@ enum AlterReplicaLogDirsHandler {
             }
         }
         PartitionQuery.run(on: shard, items) { move in
-            (move.name, .unknownTopicOrPartition)
+            prefer(move, on: shard)
+            return (move.name, .unknownTopicOrPartition)
         } ask: { shard, key, move in
-            (move.name, shard.move(key, to: move.target))
+            let error = shard.move(key, to: move.target)
+            if error == .replicaNotAvailable { prefer(move, on: shard) }
+            return (move.name, error)
         } finish: { answers in
             exchange.respond(response(answers))
         }
+    }
+
+    private static func prefer(_ move: Move, on shard: Shard) {
+        guard let target = move.target, TopicName.fault(in: move.name.topic) == nil else { return }
+        shard.storage.prefer(target, for: move.name)
     }
 
     private static func response(

@@ -1,6 +1,7 @@
 internal import Configuration
 internal import Model
 internal import Ports
+internal import Telemetry
 internal import WireMessages
 
 /// Makes topics that were asked for and do not exist: a client's on demand, and the internal ones. Lives on
@@ -28,7 +29,19 @@ final class TopicCreation {
             names.map { InternalTopics.request(to: $0, node.configuration.settings) }, completion)
     }
 
-    /// The same where the shape is given.
+    /// Starts to create the topics that a Metadata request named, unless that is in flight. No client receives the result,
+    /// so failures are logged.
+    func autoCreate(_ names: [String]) {
+        let new = names.filter { waiting[$0] == nil }.prefix(Self.inFlightMax - waiting.count)
+        create(Array(new)) { [log = node.log] failures in
+            guard let first = failures.min(by: { $0.key < $1.key }) else { return }
+            log.write(
+                .warn, "autoTopicCreationFailed", peer: first.value.name,
+                ["topic": first.key, "cause": first.value.name, "failedTopics": failures.count])
+        }
+    }
+
+    /// Like `create(_:_:)` for names, with the partition count, replication factor and configs given.
     func create(
         _ topics: [CreateTopicsRequest.CreatableTopic],
         _ completion: @escaping ([String: ErrorCode]) -> Void
@@ -120,7 +133,15 @@ extension InternalTopics {
                     // Its coordinators cut it, and nobody else.
                     ("retention.ms", "-1"), ("retention.bytes", "-1"), minInSync(prefix),
                 ])
-        default: break
+        default:
+            // The broker's own defaults take precedence over the controller's.
+            if settings.fromFile["num.partitions"] != nil {
+                topic.numPartitions = Int32(settings.int("num.partitions"))
+            }
+            if settings.fromFile["default.replication.factor"] != nil {
+                topic.replicationFactor = Int16(
+                    clamping: settings.int("default.replication.factor"))
+            }
         }
         return topic
     }

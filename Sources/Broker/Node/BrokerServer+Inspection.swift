@@ -165,6 +165,7 @@ extension BrokerServer {
             shard.fetchers = [:]
             shard.groupCoordinators = [:]
             shard.topicWaits = []
+            shard.sessions.processEnded()
             shard.sessions = FetchSessionCache(slots: 1)
         } else {
             let link = cluster.take()

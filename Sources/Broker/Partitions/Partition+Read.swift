@@ -137,7 +137,9 @@ extension Partition {
             let slice = try log.read(
                 from: target.fetchOffset, upTo: end, maxBytes: min(limit, target.maxBytes),
                 minOneBatch: takesOversized)
-            answer.isFull = limit < target.maxBytes && slice.end < end
+            answer.hasMore = slice.end < end
+            answer.isFull = limit < target.maxBytes && answer.hasMore
+            answer.lacksAcknowledged = !reader.isFollower && readBarrierOffset != nil
             guard let pieces = try pieces(of: slice) else { return .failure(.kafkaStorageError) }
             answer.records = pieces
             if case .follower(let id, _) = reader, !slice.isEmpty, isThrottled(for: id) {

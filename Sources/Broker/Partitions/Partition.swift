@@ -43,6 +43,10 @@ final class Partition {
     var produceWaiters: [ProduceWaiter] = []
     var deletionWaiters: [DeletionWaiter] = []
     var fetchWatches = WatchList()
+    /// The end of the last batch that was appended with `acks=0` or `acks=1` while this replica has been the leader.
+    var uncommittedAckEnd = Offset.zero
+    /// Reads that wait for the high watermark to reach an offset.
+    var readBarriers: [(offset: Offset, barrier: ReadBarrier)] = []
     /// Present where the partition is led and stores what a coordinator knows.
     weak var coordinator: (any Coordinator)?
     /// The share groups that consume it, while it is led here.
@@ -212,6 +216,7 @@ final class Partition {
         idleHighWatermark = highWatermark
         if leader != nil {
             leader = nil
+            uncommittedAckEnd = .zero
             handover?.end()
             shard.leadershipEnded(self)
             failWaiters(.notLeaderOrFollower)
@@ -309,6 +314,7 @@ final class Partition {
         coordinator?.highWatermarkMoved()
         fetchWatches.fireForHighWatermark()
         for sharer in sharers { sharer.logAdvanced() }
+        releaseReadBarriers(upTo: committed)
     }
 
     /// Keeps the waiters in the order of what they wait for: a batch sent again waits for an earlier end.
@@ -342,6 +348,7 @@ final class Partition {
         produceWaiters = []
         for waiter in waiters { waiter.finish(failure: error) }
         failDeletions(error)
+        releaseReadBarriers(upTo: Offset(.max))
     }
 
     /// A full disk is waited for; after any other failure the log's directory cannot be trusted any more, and

@@ -11,8 +11,11 @@ enum PartitionQuery<Question: Sendable, Answer: Sendable> {
     }
 
     /// Runs `ask` on each partition's loop (nil: it is not hosted here) and `finish` here with all answers.
+    ///
+    /// - Parameter readsHighWatermark: true if `ask` must see the writes that were acknowledged before (`ReadBarrier`).
     static func run(
-        on home: Shard, _ items: [Item], unresolved: (Question) -> Answer,
+        on home: Shard, _ items: [Item], readsHighWatermark: Bool = false,
+        unresolved: (Question) -> Answer,
         ask: @escaping @Sendable (Shard, PartitionKey, Question) -> Answer,
         finish: @escaping ([Answer]) -> Void
     ) {
@@ -30,9 +33,11 @@ enum PartitionQuery<Question: Sendable, Answer: Sendable> {
         let bound = LoopBound(gather, on: home.loop)
         for (shard, list) in home.node.byShard(asked, \.key) {
             home.peers[shard].run { shard in
-                let answers = list.map { ($0.index, ask(shard, $0.key, $0.question)) }
-                bound.run { gather in
-                    for (index, answer) in answers { gather.take(index, answer) }
+                shard.afterAcknowledgedWrites(to: readsHighWatermark ? list.map(\.key) : []) {
+                    let answers = list.map { ($0.index, ask(shard, $0.key, $0.question)) }
+                    bound.run { gather in
+                        for (index, answer) in answers { gather.take(index, answer) }
+                    }
                 }
             }
         }

@@ -123,7 +123,9 @@ extension Shard {
     }
 
     /// Where a replica lies that is new here, counted there already. Nil if that is out of reach.
-    private func home(of key: PartitionKey, _ state: PartitionImage) -> LogDirectoryHandle? {
+    private func home(of key: PartitionKey, in topic: String, _ state: PartitionImage)
+        -> LogDirectoryHandle?
+    {
         let told = state.directory(on: nodeID) ?? .unassigned
         if told != .lost, isOutOfReach(key) {
             cluster?.run { $0.directoryAssignments.assign(key, to: .lost) }
@@ -143,13 +145,13 @@ extension Shard {
         }
         // The last one in sync waits for its log.
         guard told != .lost || !state.isr.contains(nodeID) else { return nil }
-        return storage.place()
+        return storage.place(TopicPartition(topic, key.partition))
     }
 
     /// Makes a replica that is new here. Its directory is made by its first append.
     private func open(_ state: PartitionImage, _ key: PartitionKey, of topic: String) -> Partition?
     {
-        guard let directory = home(of: key, state) else { return nil }
+        guard let directory = home(of: key, in: topic, state) else { return nil }
         var isOpen = false
         defer { if !isOpen { storage.released(directory) } }
         let name = TopicPartition(topic, key.partition)
@@ -399,6 +401,7 @@ extension Shard {
         if index == 0 {
             for problem in problems { node.log.warn("dynamicConfigIgnored", ["cause": problem]) }
             node.security.settingsChanged(brokerSettings)
+            node.connections.settingsChanged(brokerSettings)
         }
         settingsByTopic = [:]
         usualSettings = nil

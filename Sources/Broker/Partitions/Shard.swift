@@ -8,7 +8,7 @@ internal import Replication
 internal import Security
 internal import Telemetry
 
-/// Everything one loop owns: its partitions, their fetchers, and the fetch sessions of its connections.
+/// Everything one loop owns: its partitions, their fetchers, and the fetch sessions that were opened on it.
 ///
 /// A partition belongs to one shard for as long as the process runs, chosen by its key, so that nothing
 /// about it is ever locked. Nothing refers to it weakly (decision 0062).
@@ -113,7 +113,8 @@ final class Shard {
         groupMetrics = GroupMetrics(registry: node.metrics)
         groupCommit = GroupCommit(loop: loop, metrics: metrics)
         sessions = FetchSessionCache(
-            slots: max(1, node.fetchSessionSlots / node.world.dataLoops.count))
+            slots: max(1, node.fetchSessionSlots / node.world.dataLoops.count), shardIndex: index,
+            shardCount: node.world.dataLoops.count)
     }
 
     /// Begins to compact logs, and to re-read them, now and then.
@@ -178,6 +179,9 @@ final class Shard {
             case .isLarge: checkElsewhere(part, of: batch, for: partition)
             case .appended(let outcome, let required):
                 noteTaken(part)
+                if batch.acknowledgement != .all {
+                    partition.uncommittedAckEnd = max(partition.uncommittedAckEnd, required)
+                }
                 guard partition.highWatermark < required, !suffices(batch.acknowledgement) else {
                     outcomes.append((part.index, outcome))
                     continue

@@ -7,6 +7,10 @@ final class BrokerStorage: Sendable {
     let directories: [LogDirectoryHandle]
     /// Replicas in each directory, moving ones in both. All loops place replicas, so they count together.
     private let counts: Mutex<[Int]>
+    /// The directories that AlterReplicaLogDirs requested for replicas that this broker does not host yet.
+    private let preferred = Mutex<[TopicPartition: LogDirectoryHandle]>([:])
+    /// The limit of `preferred`. At the limit the earlier preferences are dropped: their replicas may never arrive.
+    static let preferredMax = 10_000
 
     init(directories: [LogDirectoryHandle]) {
         self.directories = directories
@@ -35,6 +39,23 @@ final class BrokerStorage: Sendable {
             counts[chosen] += 1
             return directories[chosen]
         }
+    }
+
+    /// Records the directory in which the replica `name` is to be created when it is assigned to this broker (KIP-113).
+    func prefer(_ directory: LogDirectoryHandle, for name: TopicPartition) {
+        preferred.withLock { preferred in
+            if preferred.count >= Self.preferredMax { preferred = [:] }
+            preferred[name] = directory
+        }
+    }
+
+    /// Like `place()`, but uses the preferred directory of `name` if it has one that is online and not full.
+    func place(_ name: TopicPartition) -> LogDirectoryHandle? {
+        guard let directory = preferred.withLock({ $0.removeValue(forKey: name) }),
+            !directory.isOffline, !directory.isFull
+        else { return place() }
+        took(directory)
+        return directory
     }
 
     /// A replica lies in `directory` that was not placed.

@@ -114,7 +114,7 @@ extension Admin {
     }
 
     /// How long a topic that is made on demand may take: Kafka's brokers make it behind their answer.
-    private static let demandLimit = (attempts: 10, pause: Duration.milliseconds(100))
+    private static let demandLimit = (attempts: 60, pause: Duration.milliseconds(50))
 
     /// Asks for a topic as a consumer does: brokers that make topics on demand make it if it is not there.
     /// Answers with its partitions.

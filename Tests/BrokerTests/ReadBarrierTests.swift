@@ -1,0 +1,87 @@
+import Bytes
+import Model
+import Ports
+import Replication
+import TestSupport
+import Testing
+
+@testable import Broker
+
+@Suite("Reads after a write with acks=1")
+struct ReadBarrierTests {
+    private final class Result {
+        var highWatermark: Offset?
+        var isAcknowledged = false
+    }
+
+    private let replica: VirtualReplica
+    private let key = PartitionKey(TopicID(UUID(high: 5, low: 6)), 0)
+    private var shard: Shard { replica.shard }
+
+    init() throws {
+        replica = try VirtualReplica(0)
+        for flusher in replica.flushers { flusher.latency = .milliseconds(100) }
+    }
+
+    /// Appends a record with `acks=0`, which takes the path of `acks=1` and needs no lease.
+    @discardableResult
+    private func produce(_ acknowledgement: Acknowledgement = .none) throws -> Result {
+        let result = Result()
+        let part = ProducePart(
+            index: 0, key: key, records: try VirtualReplica.batch(of: 1, from: 0))
+        shard.produce(
+            [part], acknowledgement, version: 9, deadline: replica.loop.now + .seconds(30),
+            for: ProduceOperation(partCount: 1) { result.isAcknowledged = $0[0].error == .none })
+        return result
+    }
+
+    private func read() -> Result {
+        let result = Result()
+        shard.afterAcknowledgedWrites(to: [key, key]) { [shard, key] in
+            result.highWatermark = shard.partitions[key]?.highWatermark
+        }
+        return result
+    }
+
+    @Test func `the read waits for the sync and the producer does not`() throws {
+        try shard.hear(of: "t", key.topicID, isr: [1])
+        #expect(try produce().isAcknowledged)
+        let result = read()
+        replica.loop.run(.milliseconds(50))
+        #expect(result.highWatermark == nil)
+        replica.loop.run(.milliseconds(500))
+        #expect(result.highWatermark == 1)
+        #expect(read().highWatermark == 1)
+    }
+
+    @Test func `a read does not wait for a write that is not acknowledged yet`() throws {
+        try shard.hear(of: "t", key.topicID, isr: [1])
+        #expect(try !produce(.all).isAcknowledged)
+        #expect(read().highWatermark == 0)
+    }
+
+    @Test func `a read does not wait for followers`() throws {
+        try shard.hear(of: "t", key.topicID, isr: [1, 2])
+        try produce()
+        #expect(read().highWatermark == 0)
+    }
+
+    @Test func `a read is served from the old high watermark when the disk stalls`() throws {
+        try shard.hear(of: "t", key.topicID, isr: [1])
+        for flusher in replica.flushers { flusher.isDead = true }
+        try produce()
+        let result = read()
+        replica.loop.run(ReadBarrier.waitMax)
+        #expect(result.highWatermark == 0)
+        #expect(shard.partitions[key]?.readBarriers.isEmpty == true)
+    }
+
+    @Test func `a read stops waiting when the leadership ends`() throws {
+        try shard.hear(of: "t", key.topicID, isr: [1])
+        try produce()
+        let result = read()
+        shard.partitions[key]?.goOffline()
+        replica.loop.run(.zero)
+        #expect(result.highWatermark == 0)
+    }
+}
