@@ -1,7 +1,7 @@
 /// One entry of a DescribeConfigs response, computed by the rules of Kafka's `ConfigHelper` (KIP-226, KIP-569).
 ///
-/// It differs from `ResolvedSetting`, which the broker uses itself. Kafka lists synonyms only from the first one that has
-/// the entry's own broker-level name, so `retention.ms` has none while only `log.retention.hours` is set.
+/// It differs from `ResolvedSetting`, which the broker uses itself. Kafka lists synonyms only from the first one that
+/// has the entry's own broker-level name, so `retention.ms` has none while only `log.retention.hours` is set.
 public struct DescribedSetting: Sendable {
     public let name: String
     /// The row of the settings table; nil for an unknown key.

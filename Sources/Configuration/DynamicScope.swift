@@ -3,11 +3,12 @@ public enum DynamicScope: Sendable {
     case clusterDefault
     case broker
 
-    /// Returns the canonical text of a dynamic value. The value of an unknown key is returned unchanged: Kafka stores such
-    /// keys for plug-ins.
+    /// Returns the canonical text of a dynamic value. The value of an unknown key is returned unchanged: Kafka stores
+    /// such keys for plug-ins.
     ///
     /// - Parameter eligibleLeaderReplicas: if true, `min.insync.replicas` cannot be set for a single broker (KIP-966).
-    /// - Throws: if the value is invalid, the setting is read-only, or a per-broker setting is set as the cluster default.
+    /// - Throws: if the value is invalid, the setting is read-only, or a per-broker setting is set as the cluster
+    ///   default.
     public static func check(
         _ name: String, _ value: String, in scope: DynamicScope,
         eligibleLeaderReplicas: Bool = false

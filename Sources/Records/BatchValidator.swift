@@ -11,8 +11,8 @@ public import Model
 /// and stamped where it lies. Records of packed batches are checked too: consumers would
 /// otherwise be the first to find out.
 ///
-/// Like Kafka's `LogValidator`, it accepts any offset deltas and attribute bits. It renumbers the records and clears the
-/// batch attributes that only brokers may set.
+/// Like Kafka's `LogValidator`, it accepts any offset deltas and attribute bits. It renumbers the records and clears
+/// the batch attributes that only brokers may set.
 public enum BatchValidator {
     /// Records whose faults are listed one by one; a batch may hold many more.
     public static let rejectionsMax = 100

@@ -1,3 +1,4 @@
+import Configuration
 import Metadata
 import Model
 import Testing
@@ -59,7 +60,11 @@ struct ClientQuotasTests {
     }
 
     @Test func `of connections is another for some addresses`() {
-        let limit = ConnectionLimit(max: 4, perAddress: 0, exceptions: ["10.0.0.1": 2])
+        let limit = ConnectionLimit(
+            BrokerSettings(fromFile: [
+                "max.connections": "4", "max.connections.per.ip": "0",
+                "max.connections.per.ip.overrides": "10.0.0.1:2",
+            ]))
         #expect(!limit.admit("10.0.0.2"))
         #expect(limit.admit("10.0.0.1") && limit.admit("10.0.0.1") && !limit.admit("10.0.0.1"))
         limit.release("10.0.0.1")

@@ -6,8 +6,8 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// Metadata, v0 to v13 (KIP-4, 227, 430, 516, 526). If auto-creation is enabled, a request for a missing topic starts its
-/// creation and returns UNKNOWN_TOPIC_OR_PARTITION without waiting, as in Kafka. The client retries.
+/// Metadata, v0 to v13 (KIP-4, 227, 430, 516, 526). If auto-creation is enabled, a request for a missing topic starts
+/// its creation and returns UNKNOWN_TOPIC_OR_PARTITION without waiting, as in Kafka. The client retries.
 enum MetadataHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: MetadataRequest = try scope.request()

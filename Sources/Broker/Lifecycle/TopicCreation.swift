@@ -29,8 +29,8 @@ final class TopicCreation {
             names.map { InternalTopics.request(to: $0, node.configuration.settings) }, completion)
     }
 
-    /// Starts to create the topics that a Metadata request named, unless that is in flight. No client receives the result,
-    /// so failures are logged.
+    /// Starts to create the topics that a Metadata request named, unless that is in flight. No client receives the
+    /// result, so failures are logged.
     func autoCreate(_ names: [String]) {
         let new = names.filter { waiting[$0] == nil }.prefix(Self.inFlightMax - waiting.count)
         create(Array(new)) { [log = node.log] failures in

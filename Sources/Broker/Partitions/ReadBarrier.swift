@@ -38,7 +38,8 @@ final class ReadBarrier {
 
 extension Shard {
     /// Runs `read` once the high watermarks of `keys` cover the records that are acknowledged now, as far as they only
-    /// wait for this broker's disk. Runs it immediately if they already do, and after `ReadBarrier.waitMax` at the latest.
+    /// wait for this broker's disk. Runs it immediately if they already do, and after `ReadBarrier.waitMax` at the
+    /// latest.
     func afterAcknowledgedWrites(to keys: some Sequence<PartitionKey>, read: @escaping () -> Void) {
         var seen: Set<PartitionKey> = []
         var lagging: [(partition: Partition, offset: Offset)] = []

@@ -2,9 +2,9 @@ internal import Model
 
 /// The last epochs of recently deleted share groups, rebuilt from their tombstones when the coordinator loads.
 ///
-/// The group epoch is also the state epoch of the group's share partitions. A partition leader may still cache the state
-/// of a deleted group, and only a different epoch fences its writes. So a group that is created again under the same id
-/// continues the epochs of the deleted one. Any other group starts at 1.
+/// The group epoch is also the state epoch of the group's share partitions. A partition leader may still cache the
+/// state of a deleted group, and only a different epoch fences its writes. So a group that is created again under the
+/// same id continues the epochs of the deleted one. Any other group starts at 1.
 ///
 /// New groups stay far below 2^24: librdkafka's share consumer relies on the top byte of the member epoch being 0.
 struct DeletedShareGroups: Sendable {
