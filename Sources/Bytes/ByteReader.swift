@@ -34,6 +34,9 @@ public struct ByteReader {
     /// empty struct is one byte there), so the input's size alone does not bound memory.
     public var elementBudget: Int
 
+    /// The length in bytes of the longest protocol string that has been read.
+    public var longestString = 0
+
     /// The default of `elementBudget`: more than any honest request holds.
     public static let elementBudgetDefault = 2_000_000
 

@@ -14,6 +14,20 @@ public struct ByteWriter: ~Copyable {
     }
     @usableFromInline var written: Int = 0
 
+    /// The size beyond which the writer only counts bytes instead of growing its buffer. Once
+    /// `discardedCount` is positive the contents are meaningless, and only `measuredCount` is valid.
+    public var retainedMax = Int.max
+    /// The size at which encoders give up, so that measuring an oversized message takes bounded time.
+    public var measuredMax = Int.max
+    /// The number of bytes that were counted but not kept because of `retainedMax`.
+    public private(set) var discardedCount = 0
+
+    /// The total number of bytes written, including discarded ones.
+    public var measuredCount: Int { discardedCount + written }
+
+    /// Counts `count` bytes without storing them.
+    public mutating func discard(_ count: Int) { discardedCount += count }
+
     /// An empty writer with room for `capacity` bytes before it must grow.
     @inlinable
     public init(capacity: Int = 256) {
@@ -37,6 +51,11 @@ public struct ByteWriter: ~Copyable {
 
     @usableFromInline
     mutating func grow(by extra: Int) {
+        if written + extra > retainedMax {
+            discardedCount += written
+            written = 0
+            if extra <= capacity { return }
+        }
         let size = max(capacity * 2, written + extra)
         let larger = ByteStorage(capacity: size)
         unsafe larger.base.copyMemory(from: base, byteCount: written)

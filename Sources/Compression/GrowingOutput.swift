@@ -24,6 +24,12 @@ struct GrowingOutput {
     /// Room taken before a single byte was unpacked.
     static let firstMax = 256 << 10
 
+    /// The capacity from which the buffer grows to the limit in one step. Each doubling holds two copies of the
+    /// output, whereas pages that are never written cost no memory.
+    private static let doubledMax = 16 << 20
+    /// The largest limit for which address space is reserved in one step.
+    private static let reservedMax = 1 << 30
+
     /// Bytes that can be written at `cursor` now; never zero.
     mutating func room() throws(CompressionError) -> Int {
         if count > limit { throw .limitExceeded(codec, limit: limit) }
@@ -32,7 +38,10 @@ struct GrowingOutput {
     }
 
     private mutating func grow() {
-        let capacity = storage.capacity > limit / 2 ? limit + 1 : storage.capacity * 2
+        let isLast =
+            storage.capacity > limit / 2
+            || storage.capacity >= Self.doubledMax && limit <= Self.reservedMax
+        let capacity = isLast ? limit + 1 : storage.capacity * 2
         let larger = ByteStorage(capacity: max(capacity, 1))
         // SAFETY: both blocks are at least `count` bytes long and nobody else sees the new one.
         unsafe larger.unsafeMutableBytes.copyMemory(

@@ -29,17 +29,39 @@ extension Controller {
     ) throws(ControllerError) -> ControllerResult<[[AccessRule]]> {
         var records: [MetadataRecord] = []
         var removed = [[AccessRule]](repeating: [], count: filters.count)
+        var ruleCount = 0
+        image.forEachAccessRule { _, _ in ruleCount += 1 }
+        guard filters.count * ruleCount <= Self.aclComparisonsMax else {
+            throw ControllerError(
+                .policyViolation,
+                "Matching \(filters.count) filters against \(ruleCount) ACLs would take too long. "
+                    + "Send at most \(Self.aclComparisonsMax / ruleCount) filters in one request.")
+        }
+        var matchCount = 0
         image.forEachAccessRule { id, rule in
+            guard matchCount <= Self.aclMatchesMax else { return }
             let meant = filters.indices.filter { filters[$0].matches(rule) }
             guard !meant.isEmpty else { return }
+            matchCount += meant.count
             for index in meant { removed[index].append(rule) }
             var record = RemoveAccessControlEntryRecord()
             record.id = id
             records.append(.removeAccessControlEntry(record))
         }
         try checkCount(records)
+        guard matchCount <= Self.aclMatchesMax else {
+            throw ControllerError(
+                .policyViolation,
+                "The filters have more than \(Self.aclMatchesMax) matches in total. "
+                    + "Remove overlapping filters from the request.")
+        }
         return ControllerResult(records, removed)
     }
+
+    /// The limit on the number of filters in a DeleteAcls request multiplied by the number of ACLs.
+    static let aclComparisonsMax = 20_000_000
+    /// The limit on the matches of all filters in a DeleteAcls request. The response lists each match.
+    static let aclMatchesMax = 100_000
 
     private func checkCount(_ records: [MetadataRecord]) throws(ControllerError) {
         guard records.count > recordsMax else { return }

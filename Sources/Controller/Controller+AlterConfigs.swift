@@ -142,9 +142,11 @@ extension Controller {
         let old = SettingKind.entries(present[entry.name] ?? setting.defaultText ?? "")
         let told = SettingKind.entries(value)
         if entry.operation == .subtract {
-            return old.filter { !told.contains($0) }.joined(separator: ",")
+            let removed = Set(told)
+            return old.filter { !removed.contains($0) }.joined(separator: ",")
         }
-        return (old + told.filter { !old.contains($0) }).joined(separator: ",")
+        let existing = Set(old)
+        return (old + told.filter { !existing.contains($0) }).joined(separator: ",")
     }
 
     private func setting(_ name: String, of resource: ConfigResource) -> Setting? {

@@ -9,8 +9,10 @@ extension Controller {
     /// - Parameters:
     ///   - validateOnly: say what would happen and change nothing.
     ///   - isWithinQuota: whether who asks may have so many partitions more (KIP-599).
+    ///   - isVisible: Whether an error message may name an existing topic to this client.
     public mutating func createTopics(
-        _ topics: [NewTopic], validateOnly: Bool, isWithinQuota: (Int) -> Bool = { _ in true }
+        _ topics: [NewTopic], validateOnly: Bool, isWithinQuota: (Int) -> Bool = { _ in true },
+        isVisible: (String) -> Bool = { _ in true }
     ) -> ControllerResult<[TopicResult<CreatedTopic>]> {
         var draft = draft
         var placer = ReplicaPlacer(image.allBrokers, chance: &chance)
@@ -29,11 +31,12 @@ extension Controller {
                 guard !named.isRepeated(topic.name) else {
                     throw ControllerError(.invalidRequest, "Duplicate topic name.")
                 }
-                let created = try create(topic, &names, &placer, isWithinQuota, in: &draft)
-                guard draft.records.count <= recordsMax else {
-                    throw ControllerError(
-                        .policyViolation, "Excessively large number of partitions per request.")
-                }
+                try checkName(topic.name, &names, draft, isVisible)
+                // A topic that cannot fit is rejected before its partitions are placed.
+                let partitions = max(Int(topic.partitions), topic.assignments.count, 1)
+                guard count + 1 + partitions <= recordsMax else { throw Self.tooManyPartitions }
+                let created = try create(topic, &placer, isWithinQuota, in: &draft)
+                guard draft.records.count <= recordsMax else { throw Self.tooManyPartitions }
                 names.made(topic.name)
                 let shown = CreatedTopic(
                     id: validateOnly ? .zero : created.id, partitions: created.partitions,
@@ -48,10 +51,9 @@ extension Controller {
     }
 
     private mutating func create(
-        _ topic: NewTopic, _ names: inout CollidingNames, _ placer: inout ReplicaPlacer,
+        _ topic: NewTopic, _ placer: inout ReplicaPlacer,
         _ isWithinQuota: (Int) -> Bool, in draft: inout Draft
     ) throws(ControllerError) -> CreatedTopic {
-        try checkName(topic.name, &names, draft)
         let configs = try checkedConfigs(topic.configs)
         let replicas =
             try topic.assignments.isEmpty
@@ -81,6 +83,12 @@ extension Controller {
             })
     }
 
+    static let tooManyPartitions = ControllerError(
+        .policyViolation, "Excessively large number of partitions per request.")
+
+    /// The number of partitions that one request may have placed, including those of topics that fail afterwards.
+    static let placementsMax = 2 * ControllerSettings.recordsMax
+
     static let quotaExceeded = ControllerError(
         .throttlingQuotaExceeded, "The throttling quota has been exceeded.")
 
@@ -96,7 +104,8 @@ extension Controller {
 
 extension Controller {
     private func checkName(
-        _ name: String, _ names: inout CollidingNames, _ draft: Draft
+        _ name: String, _ names: inout CollidingNames, _ draft: Draft,
+        _ isVisible: (String) -> Bool
     ) throws(ControllerError) {
         if let fault = TopicName.fault(in: name) {
             throw ControllerError(.invalidTopicException, fault)
@@ -110,7 +119,10 @@ extension Controller {
         }
         guard let collision = names.collision(of: name, in: image) else { return }
         throw ControllerError(
-            .invalidTopicException, "Topic '\(name)' collides with existing topic: \(collision)")
+            .invalidTopicException,
+            isVisible(collision)
+                ? "Topic '\(name)' collides with existing topic: \(collision)"
+                : "Topic '\(name)' collides with an existing topic.")
     }
 
     private func checkedConfigs(
@@ -165,6 +177,10 @@ extension Controller {
                 .invalidReplicationFactor,
                 "Unable to replicate the partition \(factor) time(s): \(fault)")
         }
+        guard placer.placedCount + partitions <= Self.placementsMax else {
+            throw Self.tooManyPartitions
+        }
+        placer.placedCount += partitions
         return (0..<partitions).map { _ in placer.place(replicationFactor: factor) }
     }
 

@@ -19,6 +19,8 @@ struct ReplicaPlacer {
 
     private var racks: [Rack] = []
     private var start = 0
+    /// The number of partitions that the current request has placed. Its caller counts them.
+    var placedCount = 0
     private let usable: Int
     private let unfencedCount: Int
 

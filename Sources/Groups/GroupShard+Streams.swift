@@ -243,6 +243,11 @@ extension GroupShard {
         turn.write(draft.records, then: then)
     }
 
+    /// The topics in the stored topology of a streams group. Empty if the group does not exist.
+    public func topics(ofStreams group: String) -> Set<String> {
+        streams.groups[group]?.topics ?? []
+    }
+
     /// StreamsGroupDescribe: a streams group; nil if there is none of that name.
     public func describeStreams(_ group: String) -> StreamsDescription? {
         streams.groups[group].map { StreamsDescription($0, image) }

@@ -46,9 +46,20 @@ extension Catalogue {
         "kafka_network_socketserver_memorypoolavailable", .gauge,
         "Bytes of further requests before clients are not read any more.")
 
+    public static let responseMemoryUsed = MetricDefinition(
+        "martlet_response_memory_bytes", .gauge,
+        "Memory held by responses that clients have not read yet.")
+    public static let responsesWaiting = MetricDefinition(
+        "martlet_responses_waiting", .gauge,
+        "Requests whose large response is waiting for response memory.")
+    public static let requestLimitsReached = MetricDefinition(
+        "martlet_request_limit_reached_total", .counter, labels: ["limit"],
+        "Times that a request reached a limit on its entries, its response or its time.")
+
     static let networkTable: [MetricDefinition] = [
         connections, connectionsCreated, connectionsClosed, connectionsRefused, framesRefused,
         logins, loginsFailed, loginRenewals, loginRenewalsFailed, sessionsExpired, readsPaused,
-        memoryPoolUsed, memoryPoolAvailable,
+        memoryPoolUsed, memoryPoolAvailable, responseMemoryUsed, responsesWaiting,
+        requestLimitsReached,
     ]
 }

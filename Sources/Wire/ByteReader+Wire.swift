@@ -41,6 +41,7 @@ extension ByteReader {
     public mutating func nullableString(flexible: Bool) throws(DecodeError) -> String? {
         guard let length = try stringLength(flexible: flexible) else { return nil }
         guard length <= Self.stringBytesMax else { throw .invalidLength(length) }
+        if length > longestString { longestString = length }
         return try repairedString(length)
     }
 

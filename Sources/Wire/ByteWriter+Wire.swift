@@ -33,7 +33,7 @@ extension ByteWriter {
     ) throws(EncodeError) {
         guard value.count < Int32.max else { throw .tooLarge(value.count) }
         arrayCount(value.count, flexible: flexible)
-        bytes(value)
+        if value.count > retainedMax { discard(value.count) } else { bytes(value) }
     }
 
     /// A copy of bytes or records with their length, or null.

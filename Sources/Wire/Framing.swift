@@ -46,6 +46,43 @@ public func encodeResponse<M: ResponseMessage>(
     return writer.finish()
 }
 
+/// The result of encoding a response within a memory limit.
+public enum BoundedEncoding: Sendable {
+    /// The complete frame.
+    case frame(SharedBytes)
+    /// The exact size in bytes of a frame that was too large to keep.
+    case measured(Int)
+    /// The frame exceeds the size limit.
+    case tooLarge
+}
+
+/// Encodes a small response, or measures a large one without allocating memory for it.
+///
+/// - Parameters:
+///   - retainedMax: The approximate size in bytes up to which the frame is returned.
+///   - sizeMax: The size in bytes above which measuring stops.
+public func encodeOrMeasureResponse<M: ResponseMessage>(
+    _ message: M, version: Int16, correlationID: Int32, retainedMax: Int, sizeMax: Int
+) throws(EncodeError) -> BoundedEncoding {
+    var header = ResponseHeader()
+    header.correlationID = correlationID
+    var writer = ByteWriter(capacity: 512)
+    writer.retainedMax = retainedMax
+    writer.measuredMax = sizeMax
+    writer.int32(0)
+    do throws(EncodeError) {
+        try header.encode(to: &writer, version: M.apiKey.responseHeaderVersion(version))
+        try message.encode(to: &writer, version: version)
+    } catch {
+        guard case .tooLarge = error else { throw error }
+        return .tooLarge
+    }
+    guard writer.measuredCount <= sizeMax else { return .tooLarge }
+    guard writer.discardedCount == 0 else { return .measured(writer.measuredCount) }
+    try writer.patchLength()
+    return .frame(writer.finish())
+}
+
 /// Reads a response frame (without its length) to a request that was sent at `version`. Bytes after
 /// the body are passed over, as in Kafka's clients.
 public func decodeResponse<M: ResponseMessage>(

@@ -79,6 +79,8 @@ extension ByteWriter {
     public mutating func taggedFields(
         _ fields: [RawTaggedField], flexible: Bool, version: Int16
     ) throws(EncodeError) {
+        // Nearly every struct ends here, so this check stops an oversized message early.
+        guard discardedCount <= measuredMax else { throw .tooLarge(measuredCount) }
         if flexible {
             try taggedFields(fields)
         } else if !fields.isEmpty {

@@ -34,6 +34,26 @@ struct AccessTests {
         #expect(rules(cluster) == [prefixed])
     }
 
+    @Test func `DeleteAcls fails when its filters exceed the limits on matches or comparisons`()
+        throws
+    {
+        var cluster = Cluster()
+        let many = (0..<1_000).map { AccessRule(.allow, "User:ann", .read, on: .topic, "t\($0)") }
+        _ = cluster.take(try cluster.controller.createAccessRules(many))
+        let controller = cluster.controller
+        func delete(_ count: Int, _ filter: AccessFilter) throws -> Int {
+            try controller.deleteAccessRules(Array(repeating: filter, count: count)).records.count
+        }
+        let overlapping = Controller.aclMatchesMax / many.count
+        #expect(try delete(overlapping, AccessFilter(operation: .read)) == many.count)
+        #expect(throws: ControllerError.self) {
+            try delete(overlapping + 1, AccessFilter(operation: .read))
+        }
+        #expect(throws: ControllerError.self) {
+            try delete(Controller.aclComparisonsMax / many.count + 1, AccessFilter(kind: .group))
+        }
+    }
+
     @Test func `is refused for what is wrong with it, and only that rule`() throws {
         var cluster = Cluster()
         let wrong = [

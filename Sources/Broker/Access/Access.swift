@@ -59,6 +59,45 @@ struct Access: Sendable {
     }
 }
 
+/// Checks for handlers that list resources. They skip a hidden resource before it can reach a response, a cursor or a
+/// count. Nil stands for a cluster without an authorizer.
+extension Access? {
+    /// Whether the client may learn of a resource that it did not name. A denial is not logged.
+    func canSee(_ kind: AccessResourceKind, _ name: String) -> Bool {
+        self?.isAllowed(.describe, kind, name) ?? true
+    }
+
+    /// Whether the client may describe a topic that it named. A denial is logged.
+    func mayDescribe(topic name: String) -> Bool { self?.may(.describe, .topic, name) ?? true }
+
+    /// Whether the client may learn of all of `topics`.
+    func canSee(topics: @autoclosure () -> [String]) -> Bool {
+        self == nil || Set(topics()).allSatisfy { canSee(.topic, $0) }
+    }
+
+    /// The operations that the client may perform on a topic (KIP-430).
+    func operations(onTopic name: String) -> Int32 {
+        map { AuthorizedOperations.topic(name, $0) } ?? AuthorizedOperations.topic
+    }
+
+    /// The operations that the client may perform on a group (KIP-430).
+    func operations(onGroup name: String) -> Int32 {
+        map { AuthorizedOperations.group(name, $0) } ?? AuthorizedOperations.group
+    }
+
+    /// The operations that the client may perform on the cluster (KIP-430). None without DESCRIBE, as in Kafka.
+    var clusterOperations: Int32 {
+        map { $0.isAllowed(.describe) ? AuthorizedOperations.cluster($0) : 0 }
+            ?? AuthorizedOperations.cluster
+    }
+}
+
+extension Access {
+    /// The error message for a group that uses a topic that the client may not describe.
+    static let hiddenTopicsMessage =
+        "The group has described topic(s) that the client is not authorized to describe."
+}
+
 extension RequestScope {
     /// What the client may do; nil where everybody may do everything.
     var access: Access? {

@@ -4,6 +4,10 @@ internal import Wire
 
 /// What stands between a request and its handler where there are access rules: the request is passed on without what
 /// its client may not do, and the answer gets the refusals.
+///
+/// A gate only removes entries from a request and appends their errors to the response. It never removes anything
+/// from a response, and never matches response entries to request entries. A handler that can return resources that
+/// the request did not name checks them itself (decision 0076).
 struct AccessGate: Sendable {
     /// What of the request the handler gets to see; nil if it was answered.
     let pass: @Sendable (RequestScope, Access) throws(DecodeError) -> RequestScope?
@@ -18,7 +22,7 @@ struct AccessGate: Sendable {
     enum Verdict<Response: ResponseMessage> {
         /// As far as it was left, it is served.
         case passed
-        /// It is served, and the answer changed.
+        /// The request is served, and the closure appends the errors of the entries that were removed.
         case amended(@Sendable (inout Response) -> Void)
         case refused(Response)
     }

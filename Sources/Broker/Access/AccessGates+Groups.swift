@@ -23,38 +23,16 @@ extension AccessGate {
             }
             return .passed
         },
-        .consumerGroupDescribe: .checking(
-            ConsumerGroupDescribeRequest.self
-        ) { request, _, access in
-            let refused = request.groupIDs.takeOut { access.may(.describe, .group, $0) }
-            return .amended { response in
-                for index in response.groups.indices {
-                    response.groups[index].limit(to: access)
-                }
-                response.groups += refused.map {
-                    .init(errorCode: .groupAuthorizationFailed, groupID: $0)
-                }
-            }
-        },
-        .describeGroups: .checking(DescribeGroupsRequest.self) { request, _, access in
-            let refused = request.groups.takeOut { access.may(.describe, .group, $0) }
-            return .amended { response in
-                for index in response.groups.indices
-                where response.groups[index].authorizedOperations != .min {
-                    response.groups[index].authorizedOperations = AuthorizedOperations.group(
-                        response.groups[index].groupID, access)
-                }
-                response.groups += refused.map {
-                    .init(errorCode: .groupAuthorizationFailed, groupID: $0)
-                }
-            }
-        },
-        .listGroups: .checking(ListGroupsRequest.self) { _, _, access in
-            guard !access.isAllowed(.describe) else { return .passed }
-            return .amended { response in
-                response.groups.removeAll { !access.isAllowed(.describe, .group, $0.groupID) }
-            }
-        },
+        .consumerGroupDescribe: .each(
+            ConsumerGroupDescribeRequest.self, \.groupIDs, \.groups,
+            needs: { $2.may(.describe, .group, $0) },
+            else: { .init(errorCode: .groupAuthorizationFailed, groupID: $0) }),
+        .describeGroups: .each(
+            DescribeGroupsRequest.self, \.groups, \.groups,
+            needs: { $2.may(.describe, .group, $0) },
+            else: { .init(errorCode: .groupAuthorizationFailed, groupID: $0) }),
+        // The handler skips hidden groups.
+        .listGroups: .open,
         .deleteGroups: .each(
             DeleteGroupsRequest.self, \.groupsNames, \.results,
             needs: { $2.may(.delete, .group, $0) },
@@ -90,11 +68,7 @@ extension AccessGate {
                 response.topics += refused.map { .init($0, .topicAuthorizationFailed) }
             }
         },
-        .offsetFetch: .checking(OffsetFetchRequest.self) { request, scope, access in
-            scope.exchange.version >= OffsetFetchHandler.groupsFrom
-                ? passOffsetsOfGroups(&request, scope, access)
-                : passOffsets(&request, scope, access)
-        },
+        .offsetFetch: .checking(OffsetFetchRequest.self, passOffsetFetch),
     ]
 
     /// What members of a classic group ask.
@@ -140,85 +114,24 @@ extension AccessGate {
         }
     }
 
-    /// Before v8: one group.
-    private static func passOffsets(
+    /// Authorizes the groups. The handler authorizes the topics.
+    @Sendable private static func passOffsetFetch(
         _ request: inout OffsetFetchRequest, _ scope: RequestScope, _ access: Access
     ) -> Verdict<OffsetFetchResponse> {
-        guard access.may(.describe, .group, request.groupID) else {
-            guard scope.exchange.version < OffsetFetchHandler.topLevelErrorFrom else {
-                return .refused(.init(errorCode: .groupAuthorizationFailed))
-            }
-            return .refused(
-                .init(topics: (request.topics ?? []).map { .init($0, .groupAuthorizationFailed) }))
-        }
-        guard let topics = request.topics else {
+        guard scope.exchange.version < OffsetFetchHandler.groupsFrom else {
+            let refused = request.groups.takeOut { access.may(.describe, .group, $0.groupID) }
             return .amended { response in
-                response.topics.removeAll { !access.isAllowed(.describe, .topic, $0.name) }
-            }
-        }
-        var kept = topics
-        let refused = kept.takeOut { access.may(.describe, .topic, $0.name) }
-        request.topics = kept
-        return .amended { response in
-            response.topics += refused.map { .init($0, .topicAuthorizationFailed) }
-        }
-    }
-
-    private static func passOffsetsOfGroups(
-        _ request: inout OffsetFetchRequest, _ scope: RequestScope, _ access: Access
-    ) -> Verdict<OffsetFetchResponse> {
-        typealias Topic = OffsetFetchResponse.OffsetFetchResponseTopics
-        let refused = request.groups.takeOut { access.may(.describe, .group, $0.groupID) }
-        var refusedTopics: [String: [Topic]] = [:]
-        for index in request.groups.indices {
-            guard var topics = request.groups[index].topics else { continue }
-            let taken = topics.takeOut { access.may(.describe, topic: $0.name, $0.topicID, scope) }
-            request.groups[index].topics = topics
-            refusedTopics[request.groups[index].groupID] = taken.map { topic in
-                Topic(
-                    name: topic.name, topicID: topic.topicID,
-                    partitions: topic.partitionIndexes.map {
-                        .init(
-                            partitionIndex: $0, committedOffset: -1,
-                            errorCode: .topicAuthorizationFailed)
-                    })
-            }
-        }
-        let image = scope.shard.image
-        let taken = refusedTopics
-        return .amended { response in
-            for index in response.groups.indices {
-                if let topics = taken[response.groups[index].groupID] {
-                    response.groups[index].topics += topics
-                    continue
-                }
-                response.groups[index].topics.removeAll { topic in
-                    let known = image.topic(TopicID(topic.topicID))?.name
-                    return !access.isAllowed(.describe, .topic, known ?? topic.name)
+                response.groups += refused.map {
+                    .init(groupID: $0.groupID, errorCode: .groupAuthorizationFailed)
                 }
             }
-            response.groups += refused.map {
-                .init(groupID: $0.groupID, errorCode: .groupAuthorizationFailed)
-            }
         }
-    }
-}
-
-extension ConsumerGroupDescribeResponse.DescribedGroup {
-    /// A group is shown whole or not at all: with a topic that the client may not see, its members are not told.
-    fileprivate mutating func limit(to access: Access) {
-        if authorizedOperations != .min {
-            authorizedOperations = AuthorizedOperations.group(groupID, access)
+        guard !access.may(.describe, .group, request.groupID) else { return .passed }
+        guard scope.exchange.version < OffsetFetchHandler.topLevelErrorFrom else {
+            return .refused(.init(errorCode: .groupAuthorizationFailed))
         }
-        let topics = members.flatMap { member in
-            member.subscribedTopicNames + member.assignment.topicPartitions.map(\.topicName)
-                + member.targetAssignment.topicPartitions.map(\.topicName)
-        }
-        guard !Set(topics).allSatisfy({ access.isAllowed(.describe, .topic, $0) }) else { return }
-        errorCode = .topicAuthorizationFailed
-        errorMessage =
-            "The group has described topic(s) that the client is not authorized to describe."
-        members = []
+        return .refused(
+            .init(topics: (request.topics ?? []).map { .init($0, .groupAuthorizationFailed) }))
     }
 }
 

@@ -15,17 +15,15 @@ extension AccessGate {
             }
             return .passed
         },
-        .shareGroupDescribe: .checking(ShareGroupDescribeRequest.self) { request, _, access in
-            let refused = request.groupIDs.takeOut { access.may(.describe, .group, $0) }
-            return .amended { response in
-                for index in response.groups.indices { response.groups[index].limit(to: access) }
-                response.groups += refused.map {
-                    .init(errorCode: .groupAuthorizationFailed, groupID: $0)
-                }
-            }
-        },
-        .describeShareGroupOffsets: .checking(
-            DescribeShareGroupOffsetsRequest.self, passShareOffsets),
+        .shareGroupDescribe: .each(
+            ShareGroupDescribeRequest.self, \.groupIDs, \.groups,
+            needs: { $2.may(.describe, .group, $0) },
+            else: { .init(errorCode: .groupAuthorizationFailed, groupID: $0) }),
+        // The handler authorizes the topics.
+        .describeShareGroupOffsets: .each(
+            DescribeShareGroupOffsetsRequest.self, \.groups, \.groups,
+            needs: { $2.may(.describe, .group, $0.groupID) },
+            else: { .init(groupID: $0.groupID, errorCode: .groupAuthorizationFailed) }),
         .alterShareGroupOffsets: .checking(
             AlterShareGroupOffsetsRequest.self
         ) { request, _, access in
@@ -61,58 +59,4 @@ extension AccessGate {
             }
         },
     ]
-
-    @Sendable private static func passShareOffsets(
-        _ request: inout DescribeShareGroupOffsetsRequest, _ scope: RequestScope, _ access: Access
-    ) -> Verdict<DescribeShareGroupOffsetsResponse> {
-        typealias Topic = DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseTopic
-        let refused = request.groups.takeOut { access.may(.describe, .group, $0.groupID) }
-        var refusedTopics: [String: [Topic]] = [:]
-        for index in request.groups.indices {
-            guard var topics = request.groups[index].topics else { continue }
-            let taken = topics.takeOut { access.may(.describe, .topic, $0.topicName) }
-            request.groups[index].topics = topics
-            refusedTopics[request.groups[index].groupID] = taken.map { topic in
-                Topic(
-                    topicName: topic.topicName,
-                    partitions: topic.partitions.map {
-                        .init(
-                            partitionIndex: $0, startOffset: -1,
-                            errorCode: .topicAuthorizationFailed)
-                    })
-            }
-        }
-        let taken = refusedTopics
-        return .amended { response in
-            for index in response.groups.indices {
-                if let topics = taken[response.groups[index].groupID] {
-                    response.groups[index].topics += topics
-                } else {
-                    response.groups[index].topics.removeAll {
-                        !access.isAllowed(.describe, .topic, $0.topicName)
-                    }
-                }
-            }
-            response.groups += refused.map {
-                .init(groupID: $0.groupID, errorCode: .groupAuthorizationFailed)
-            }
-        }
-    }
-}
-
-extension ShareGroupDescribeResponse.DescribedGroup {
-    /// A group is shown whole or not at all: with a topic that the client may not see, its members are not told.
-    fileprivate mutating func limit(to access: Access) {
-        if authorizedOperations != .min {
-            authorizedOperations = AuthorizedOperations.group(groupID, access)
-        }
-        let topics = members.flatMap { member in
-            member.subscribedTopicNames + member.assignment.topicPartitions.map(\.topicName)
-        }
-        guard !Set(topics).allSatisfy({ access.isAllowed(.describe, .topic, $0) }) else { return }
-        errorCode = .topicAuthorizationFailed
-        errorMessage =
-            "The group has described topic(s) that the client is not authorized to describe."
-        members = []
-    }
 }

@@ -1,4 +1,3 @@
-internal import Configuration
 internal import Metadata
 internal import Model
 internal import Wire
@@ -86,18 +85,13 @@ extension AccessGate {
 
     /// What shows and changes topics.
     static let topics: [ApiKey: AccessGate] = [
-        .metadata: .checking(MetadataRequest.self, passMetadata),
-        .describeTopicPartitions: .checking(
-            DescribeTopicPartitionsRequest.self, passDescription),
+        // These two handlers authorize each topic against the metadata image from which they respond.
+        .metadata: .open,
+        .describeTopicPartitions: .open,
         .createTopics: .checking(CreateTopicsRequest.self) { request, _, access in
-            let mayCreateAll = access.isAllowed(.create)
-            let refused = request.topics.takeOut {
-                mayCreateAll || access.may(.create, .topic, $0.name)
-            }
+            guard !access.isAllowed(.create) else { return .passed }
+            let refused = request.topics.takeOut { access.may(.create, .topic, $0.name) }
             return .amended { response in
-                for index in response.topics.indices {
-                    response.topics[index].hideConfigs(from: access)
-                }
                 response.topics += refused.map {
                     .init(
                         name: $0.name, errorCode: .topicAuthorizationFailed,
@@ -112,80 +106,6 @@ extension AccessGate {
             needs: { $2.may(.alter, .topic, $0.name) },
             else: { .init(name: $0.name, errorCode: .topicAuthorizationFailed) }),
     ]
-
-    /// Lists show what the client may see. What it names and may not see, or may not have made, is refused.
-    @Sendable private static func passMetadata(
-        _ request: inout MetadataRequest, _ scope: RequestScope, _ access: Access
-    ) -> Verdict<MetadataResponse> {
-        let version = scope.exchange.version
-        let image = scope.shard.image
-        let isForAll = request.topics?.isEmpty ?? true && (version == 0 || request.topics == nil)
-        let mayCreateAll = access.isAllowed(.create)
-        let mayCreate = version < 4 || request.allowAutoTopicCreation
-        let creates = mayCreate && scope.shard.brokerSettings.flag("auto.create.topics.enable")
-        var hidden: [MetadataRequest.MetadataRequestTopic] = []
-        if var topics = request.topics {
-            hidden = topics.takeOut { topic in
-                guard access.may(.describe, topic: topic.name ?? "", topic.topicID, scope) else {
-                    return false
-                }
-                guard creates, !mayCreateAll, let name = topic.name, !name.isEmpty,
-                    image.topicID(named: name) == nil
-                else { return true }
-                return access.may(.create, .topic, name)
-            }
-            request.topics = topics
-        }
-        // In v0 no topics are all topics, which nobody has asked for.
-        let isForNone = !isForAll && version == 0 && request.topics?.isEmpty ?? true
-        let refused = hidden
-        return .amended { response in
-            if isForNone { response.topics = [] }
-            if isForAll {
-                response.topics.removeAll {
-                    !access.isAllowed(.describe, .topic, $0.name ?? "")
-                }
-            }
-            for index in response.topics.indices
-            where response.topics[index].topicAuthorizedOperations != .min {
-                response.topics[index].topicAuthorizedOperations = AuthorizedOperations.topic(
-                    response.topics[index].name ?? "", access)
-            }
-            if response.clusterAuthorizedOperations != .min {
-                response.clusterAuthorizedOperations = AuthorizedOperations.cluster(access)
-            }
-            response.topics += refused.map { topic in
-                let name = topic.name ?? ""
-                return .init(
-                    errorCode: .topicAuthorizationFailed,
-                    name: name.isEmpty && version >= 12 ? nil : name, topicID: topic.topicID)
-            }
-        }
-    }
-
-    @Sendable private static func passDescription(
-        _ request: inout DescribeTopicPartitionsRequest, _ scope: RequestScope, _ access: Access
-    ) -> Verdict<DescribeTopicPartitionsResponse> {
-        typealias Topic = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic
-        let refused = request.topics.takeOut { access.may(.describe, .topic, $0.name) }.map {
-            Topic(errorCode: .topicAuthorizationFailed, name: $0.name)
-        }
-        if request.topics.isEmpty, !refused.isEmpty {
-            // Without names it would ask for all topics.
-            return .refused(.init(topics: refused))
-        }
-        return .amended { response in
-            response.topics.removeAll { topic in
-                topic.errorCode == .none
-                    && !access.isAllowed(.describe, .topic, topic.name ?? "")
-            }
-            for index in response.topics.indices {
-                response.topics[index].topicAuthorizedOperations = AuthorizedOperations.topic(
-                    response.topics[index].name ?? "", access)
-            }
-            response.topics += refused
-        }
-    }
 }
 
 extension Access {
@@ -208,16 +128,5 @@ extension ProduceResponse.TopicProduceResponse {
         partitionResponses = topic.partitionData.map {
             .init(index: $0.index, errorCode: error, baseOffset: -1)
         }
-    }
-}
-
-extension CreateTopicsResponse.CreatableTopicResult {
-    /// The settings of a new topic are shown to who may see them (KIP-525).
-    fileprivate mutating func hideConfigs(from access: Access) {
-        guard errorCode == .none, !access.isAllowed(.describeConfigs, .topic, name) else { return }
-        topicConfigErrorCode = ErrorCode.topicAuthorizationFailed.rawValue
-        numPartitions = -1
-        replicationFactor = -1
-        configs = []
     }
 }

@@ -60,28 +60,12 @@ extension AccessGate {
                 response.topics += refused.map { .init($0, .topicAuthorizationFailed) }
             }
         },
-        .describeTransactions: .checking(DescribeTransactionsRequest.self) { request, _, access in
-            let refused = request.transactionalIDs.takeOut {
-                access.may(.describe, .transactionalID, $0)
-            }
-            return .amended { response in
-                for index in response.transactionStates.indices {
-                    response.transactionStates[index].topics.removeAll {
-                        !access.isAllowed(.describe, .topic, $0.topic)
-                    }
-                }
-                response.transactionStates += refused.map {
-                    .init(errorCode: .transactionalIdAuthorizationFailed, transactionalID: $0)
-                }
-            }
-        },
-        .listTransactions: .checking(ListTransactionsRequest.self) { _, _, access in
-            .amended { response in
-                response.transactionStates.removeAll {
-                    !access.isAllowed(.describe, .transactionalID, $0.transactionalID)
-                }
-            }
-        },
+        .describeTransactions: .each(
+            DescribeTransactionsRequest.self, \.transactionalIDs, \.transactionStates,
+            needs: { $2.may(.describe, .transactionalID, $0) },
+            else: { .init(errorCode: .transactionalIdAuthorizationFailed, transactionalID: $0) }),
+        // The handler skips hidden transactional ids.
+        .listTransactions: .open,
     ]
 
     /// All partitions are enlisted or none.

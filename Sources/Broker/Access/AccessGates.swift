@@ -62,7 +62,11 @@ extension AccessGate {
             return .refused(response)
         },
         .describeLogDirs: .cluster(DescribeLogDirsRequest.self, .describe, \.errorCode),
-        .electLeaders: .cluster(ElectLeadersRequest.self, .alter, \.errorCode),
+        .electLeaders: .checking(ElectLeadersRequest.self) { request, scope, access in
+            guard !access.may(.alter) else { return .passed }
+            return .refused(
+                ElectLeadersHandler.unauthorized(request, version: scope.exchange.version))
+        },
         .alterPartitionReassignments: .cluster(
             AlterPartitionReassignmentsRequest.self, .alter, \.errorCode, \.errorMessage),
         .listPartitionReassignments: .cluster(
@@ -100,11 +104,12 @@ extension AccessGate {
             RemoveRaftVoterRequest.self, .alter, \.errorCode, \.errorMessage),
         .listConfigResources: .cluster(
             ListConfigResourcesRequest.self, .describeConfigs, \.errorCode),
-        .describeCluster: .checking(DescribeClusterRequest.self) { request, _, access in
-            guard request.includeClusterAuthorizedOperations else { return .passed }
-            return .amended {
-                $0.clusterAuthorizedOperations = AuthorizedOperations.cluster(access)
+        // As in Kafka, a controller describes the cluster only to a client that may alter it (KIP-919).
+        .describeCluster: .checking(DescribeClusterRequest.self) { _, scope, access in
+            guard scope.exchange.listener.kind == .controller, !access.may(.alter) else {
+                return .passed
             }
+            return .refused(.init(errorCode: .clusterAuthorizationFailed))
         },
         .describeConfigs: .each(
             DescribeConfigsRequest.self, \.resources, \.results,

@@ -20,6 +20,8 @@ final class ControllerDriver {
     static let retryPause = Duration.milliseconds(50)
 
     let loop: any Loop
+    /// Spreads the admin requests of clients over turns, so that they do not delay the quorum and heartbeats.
+    let turns: TurnScheduler
     private let log: Log
     private let metrics: ControllerMetrics
     private let bootstrap: [MetadataRecord]
@@ -42,6 +44,7 @@ final class ControllerDriver {
     ) {
         self.bootstrap = bootstrap
         self.loop = loop
+        turns = TurnScheduler(on: loop)
         log = logging.log("controller")
         self.metrics = ControllerMetrics(metrics, loop: loop)
         controller = Controller(settings, seed: seed)

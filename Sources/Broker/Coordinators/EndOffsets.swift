@@ -1,4 +1,5 @@
 internal import Configuration
+internal import LogStorage
 internal import Metadata
 internal import Model
 internal import Ports
@@ -84,7 +85,9 @@ final class EndOffsets {
         PartitionQuery.run(on: shard, items) { question in
             .init(index: question.index, error: .unknownTopicOrPartition)
         } ask: { shard, key, question in
-            ListOffsetsHandler.answer(shard, key, question)
+            // The latest offset needs no search, so no large batch can be left over.
+            var large: BatchTimestampSearch?
+            return ListOffsetsHandler.answer(shard, key, question, large: &large)
         } finish: { answers in
             var found = Found()
             for (key, answer) in zip(partitions, answers) {

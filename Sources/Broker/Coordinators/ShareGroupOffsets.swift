@@ -20,6 +20,8 @@ extension Shard {
         _ done: @escaping ([PartitionKey: ShareGroupOffset]) -> Void
     ) {
         guard !partitions.isEmpty else { return done([:]) }
+        var seen: Set<PartitionKey> = []
+        let partitions = partitions.filter { seen.insert($0).inserted }
         let request = ReadShareGroupStateSummaryRequest(group, about: partitions) { _, part in
             part.leaderEpoch = -1
         }

@@ -69,6 +69,8 @@ final class FetchOperation: ParkedFetch {
     private var watches: [LoopBound<FetchWatch>] = []
     /// Targets have joined since the plan was made.
     private var hasGrown = false
+    /// The charge for the records that the fetch has copied and keeps while it waits for `minBytes`.
+    private var copies: ResponseReservation?
 
     /// - Parameter finish: called once, with an answer for each target that was read.
     init(
@@ -165,6 +167,12 @@ final class FetchOperation: ParkedFetch {
         let reader = terms.reader
         guard let plan else { preconditionFailure("a fetch reads before it waits") }
         let seen = plan.answers
+        if terms.minBytes > 1 {
+            let memory = seen.reduce(0) {
+                $0 + ($1.records.isEmpty ? 0 : UnreadResponses.memory(of: $1.records))
+            }
+            copies = memory == 0 ? nil : home.node.responseBudget.charge(memory)
+        }
         for (shard, parts) in plan.partsByShard {
             guard shard != home.index else {
                 watches.append(home.watch(parts, past: seen, for: reader, me, round: round))
@@ -224,6 +232,7 @@ final class FetchOperation: ParkedFetch {
         limitTotal()
         let answers = plan?.answers ?? []
         plan = nil
+        copies = nil
         steps.take()?.finish(answers)
     }
 

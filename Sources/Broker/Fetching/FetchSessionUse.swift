@@ -19,7 +19,7 @@ final class FetchSessionUse {
 
     /// Without a session.
     init(_ targets: [FetchTarget]) {
-        self.targets = targets
+        self.targets = targets.count > 1 ? Self.withoutRepeats(targets) : targets
         (sessionID, epoch, positions) = (0, 0, [])
         (isIncremental, isPartial) = (false, false)
     }
@@ -30,6 +30,21 @@ final class FetchSessionUse {
         (sessionID, epoch) = (session.id, session.epoch)
         isPartial = positions.count < session.targets.count
         targets = positions.map { session.targets[$0] }
+    }
+
+    /// Keeps one target for each partition, as a session and Kafka do: the last one, in the position of the first.
+    private static func withoutRepeats(_ targets: [FetchTarget]) -> [FetchTarget] {
+        var positions: [FetchKey: Int] = [:]
+        var distinct: [FetchTarget] = []
+        for target in targets {
+            if let position = positions[target.key] {
+                distinct[position] = target
+            } else {
+                positions[target.key] = distinct.count
+                distinct.append(target)
+            }
+        }
+        return distinct
     }
 
     /// A partition of the session rests no more.

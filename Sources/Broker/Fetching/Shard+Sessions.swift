@@ -57,6 +57,7 @@ extension Shard {
         _ targets: [FetchTarget], usesTopicIDs: Bool, by reader: FetchReader
     ) -> FetchSessionUse {
         guard !targets.isEmpty,
+            sessionMayCache(targets, besides: [], isFollower: reader.isFollower),
             let session = sessions.open(
                 isFollower: reader.isFollower, usesTopicIDs: usesTopicIDs, now: loop.now,
                 chance: { node.world.entropy.next() })
@@ -86,7 +87,17 @@ extension Shard {
                 session.forget(FetchKey(topic: reference, partition: partition))
             }
         }
+        let countBefore = session.targets.count
         for target in asked { session.update(target) }
+        if session.targets.count > countBefore,
+            !sessionMayCache(
+                Array(session.targets[countBefore...]), besides: session.targets[..<countBefore],
+                isFollower: session.isFollower)
+        {
+            sessions.remove(id)
+            noteSessions()
+            return .refused(.fetchSessionIdNotFound)
+        }
         guard !session.targets.isEmpty else {
             // Nothing is left to follow: the slot is for others, and the answer tells so.
             sessions.remove(id)

@@ -34,7 +34,7 @@ enum FetchHandler {
             reader: reader,
             isByNode: reader.isFollower || request.replicaState.replicaEpoch >= 0,
             minBytes: min(Int(request.minBytes), maxBytes), maxBytes: maxBytes,
-            deadline: shard.loop.now + .milliseconds(max(Int64(request.maxWaitMs), 0)))
+            deadline: shard.loop.now + .milliseconds(waitMs(of: request, shard)))
         switch shard.useSession(
             request, version: version, by: reader, as: scope.exchange.principal)
         {
@@ -47,10 +47,22 @@ enum FetchHandler {
         }
     }
 
+    /// The longest wait of a fetch while more than half of the `RequestBudget` is used. A waiting fetch holds its
+    /// share of that budget, so long waits could otherwise stop the node from reading requests.
+    static let pressedWaitMs: Int64 = 500
+
+    private static func waitMs(of request: FetchRequest, _ shard: Shard) -> Int64 {
+        let wanted = max(Int64(request.maxWaitMs), 0)
+        guard wanted > pressedWaitMs else { return wanted }
+        let budget = shard.node.requestBudget
+        return budget.used > budget.limit / 2 ? pressedWaitMs : wanted
+    }
+
     private static func begin(_ scope: RequestScope, _ use: FetchSessionUse, _ terms: FetchTerms) {
         let (exchange, shard, connection) = (scope.exchange, scope.shard, scope.connection)
         let isFollower = terms.reader.isFollower
         let access = scope.access
+        scope.charge(entries: use.targets.count)
         let operation = FetchOperation(home: shard, terms: terms) {
             plan(use, shard, access, terms)
         } finish: { answers in
@@ -75,8 +87,7 @@ enum FetchHandler {
             if topic?.reference != target.key.topic {
                 let found = shard.topic(target.key.topic)
                 let isAllowed =
-                    found.map { access?.mayFetch($0.name, isByNode: terms.isByNode) ?? true }
-                    ?? true
+                    access?.mayFetch(target.key.topic, found, isByNode: terms.isByNode) ?? true
                 topic = (target.key.topic, found?.id, isAllowed)
             }
             if topic?.isAllowed == false {
@@ -132,8 +143,15 @@ enum FetchHandler {
 }
 
 extension Access {
-    fileprivate func mayFetch(_ topic: String, isByNode: Bool) -> Bool {
-        isByNode ? may(.clusterAction) : may(.read, .topic, topic)
+    /// A topic that is named is authorized whether or not it exists, so that the error does not reveal its existence.
+    fileprivate func mayFetch(
+        _ reference: TopicReference, _ topic: TopicImage?, isByNode: Bool
+    ) -> Bool {
+        guard !isByNode else { return may(.clusterAction) }
+        switch reference {
+        case .name(let name): return may(.read, .topic, name)
+        case .id: return topic.map { may(.read, .topic, $0.name) } ?? true
+        }
     }
 }
 

@@ -2,7 +2,9 @@ internal import Bytes
 internal import LogStorage
 internal import Metadata
 internal import Model
+internal import Ports
 internal import Replication
+internal import Synchronization
 internal import WireMessages
 
 /// ListOffsets, v1 to v11 (KIP-79, 207, 320, 734, 1005, 1023). Nothing is in tiered storage, so the local
@@ -36,7 +38,14 @@ enum ListOffsetsHandler {
         let currentLeaderEpoch: LeaderEpoch
         let reader: FetchReader
         let version: Int16
+        /// Whether the request names this partition more than once, which Kafka rejects.
+        var isDuplicate = false
+        /// The offset from which a search by timestamp continues.
+        var searchStart = Offset.zero
     }
+
+    /// The number of large batches that one loop may have waiting for a search on a background thread.
+    static let backgroundSearchesMax = 64
 
     struct Answer: Sendable {
         let index: Int32
@@ -60,26 +69,80 @@ enum ListOffsetsHandler {
                     ? ClientPlace(
                         rack: "", listener: scope.exchange.listener.name, isTool: true) : nil)
         var items: [PartitionQuery<Question, Answer>.Item] = []
+        let duplicates = duplicates(in: request)
         for topic in request.topics {
             let id = shard.image.topicID(named: topic.name)
             for partition in topic.partitions {
-                let question = Question(
+                var question = Question(
                     index: partition.partitionIndex, timestamp: partition.timestamp,
                     currentLeaderEpoch: LeaderEpoch(partition.currentLeaderEpoch), reader: reader,
                     version: version)
-                items.append(
-                    .init(
-                        key: id.map { PartitionKey($0, partition.partitionIndex) },
-                        question: question))
+                question.isDuplicate = duplicates.contains(
+                    TopicPartition(topic.name, partition.partitionIndex))
+                let key = id.map { PartitionKey($0, partition.partitionIndex) }
+                items.append(.init(key: question.isDuplicate ? nil : key, question: question))
             }
         }
         let exchange = scope.exchange
         PartitionQuery.run(on: shard, items) { question in
-            Answer(index: question.index, error: .unknownTopicOrPartition)
-        } ask: { shard, key, question in
-            answer(shard, key, question)
+            Answer(
+                index: question.index,
+                error: question.isDuplicate ? .invalidRequest : .unknownTopicOrPartition)
+        } askAsync: { shard, key, question, reply in
+            answer(shard, key, question, reply: reply)
         } finish: { answers in
             exchange.respond(response(request, version, answers))
+        }
+    }
+
+    private static func duplicates(in request: ListOffsetsRequest) -> Set<TopicPartition> {
+        var seen: Set<TopicPartition> = []
+        var duplicates: Set<TopicPartition> = []
+        for topic in request.topics {
+            for partition in topic.partitions {
+                let name = TopicPartition(topic.name, partition.partitionIndex)
+                if !seen.insert(name).inserted { duplicates.insert(name) }
+            }
+        }
+        return duplicates
+    }
+
+    /// Replies for a partition of this loop. A batch that is too large to decompress on the loop is searched on the
+    /// background thread of its log directory.
+    private static func answer(
+        _ shard: Shard, _ key: PartitionKey, _ question: Question,
+        reply: @escaping (Answer) -> Void
+    ) {
+        var large: BatchTimestampSearch?
+        let answer = answer(shard, key, question, large: &large)
+        guard let large, let partition = shard.partitions[key] else { return reply(answer) }
+        guard shard.backgroundSearches < backgroundSearchesMax else {
+            return reply(Answer(index: question.index, error: .leaderNotAvailable))
+        }
+        shard.backgroundSearches += 1
+        let (node, epoch) = (shard.node, partition.assigned.leaderEpoch)
+        let resume = LoopBound((shard: shard, reply: reply), on: shard.loop)
+        partition.directory.background.perform {
+            let result = node.largeDecompression.withLock { _ in
+                Result { () throws(LogError) in try large.run() }
+            }
+            resume.post { state in
+                let (shard, reply) = state
+                shard.backgroundSearches -= 1
+                var answer = Answer(index: question.index)
+                // The log may have been truncated since the batch was read.
+                guard let partition = shard.partitions[key], partition.assigned.leaderEpoch == epoch
+                else { return reply(Answer(index: question.index, error: .notLeaderOrFollower)) }
+                switch result {
+                case .failure(let error): answer.error = partition.errorCode(reading: error)
+                case .success(let found?): tell(found, of: partition, question, &answer)
+                case .success(nil):
+                    var next = question
+                    next.searchStart = large.nextOffset
+                    return Self.answer(shard, key, next, reply: reply)
+                }
+                reply(answer)
+            }
         }
     }
 
@@ -107,7 +170,12 @@ enum ListOffsetsHandler {
     }
 
     /// What a partition that lives on this loop answers.
-    static func answer(_ shard: Shard, _ key: PartitionKey, _ question: Question) -> Answer {
+    ///
+    /// - Parameter large: Set if a search by timestamp stopped at a large batch. The result is then incomplete.
+    static func answer(
+        _ shard: Shard, _ key: PartitionKey, _ question: Question,
+        large: inout BatchTimestampSearch?
+    ) -> Answer {
         var answer = Answer(index: question.index)
         guard let first = Position.firstVersion(of: question.timestamp), question.version >= first
         else {
@@ -131,7 +199,7 @@ enum ListOffsetsHandler {
             return answer
         }
         do throws(LogError) {
-            try look(in: partition, question, &answer)
+            large = try look(in: partition, question, &answer)
         } catch {
             answer.error = partition.errorCode(reading: error)
         }
@@ -140,47 +208,58 @@ enum ListOffsetsHandler {
 
     private static func look(
         in partition: Partition, _ question: Question, _ answer: inout Answer
-    ) throws(LogError) {
+    ) throws(LogError) -> BatchTimestampSearch? {
         let log = partition.log
-        let end = partition.readableEnd(for: question.reader)
-        // KIP-207: a new leader may know an older high watermark than clients have seen already, so it cannot
-        // say where the end is, nor that a record is not there.
-        let isCurrent =
-            question.reader.isFollower || partition.leader?.isHighWatermarkCurrent ?? true
-        let unavailable: ErrorCode? =
-            isCurrent ? nil : question.version >= 5 ? .offsetNotAvailable : .leaderNotAvailable
         switch question.timestamp {
         case Position.latest:
-            if let unavailable {
+            if let unavailable = unavailability(of: partition, question) {
                 answer.error = unavailable
-                return
+                return nil
             }
-            tell(end, of: partition, &answer)
+            tell(partition.readableEnd(for: question.reader), of: partition, &answer)
             answer.epoch = partition.leader?.leaderEpoch.rawValue ?? -1
         case Position.earliest, Position.earliestLocal:
             tell(log.logStartOffset, of: partition, &answer)
         case Position.latestTiered, Position.earliestPendingUpload:
             // Nothing is tiered.
             break
-        case Position.maxTimestamp:
-            guard let found = try log.offsetOfMaxTimestamp(), found.offset < end else {
-                answer.error = unavailable ?? .none
-                return
+        case Position.maxTimestamp, 0...:
+            let target =
+                question.timestamp >= 0 ? Timestamp(question.timestamp) : log.largestTimestamp
+            var result = TimestampSearch.finished(nil)
+            if let target {
+                result = try log.search(
+                    target, from: question.searchStart, decompressedMax: LargeBatches.unpackedMin)
             }
-            answer.timestamp = found.timestamp.rawValue
-            tell(found.offset, of: partition, &answer)
-        case 0...:
-            guard let found = try log.lookUp(Timestamp(question.timestamp)),
-                found.offset < end
-            else {
-                answer.error = unavailable ?? .none
-                return
+            switch result {
+            case .finished(let found): tell(found, of: partition, question, &answer)
+            case .largeBatch(let search): return search
             }
-            answer.timestamp = found.timestamp.rawValue
-            tell(found.offset, of: partition, &answer)
         default:
             answer.error = .unsupportedVersion
         }
+        return nil
+    }
+
+    /// KIP-207: a new leader may know an older high watermark than clients have seen already, so it cannot
+    /// say where the end is, nor that a record is not there.
+    private static func unavailability(of partition: Partition, _ question: Question) -> ErrorCode?
+    {
+        let isCurrent =
+            question.reader.isFollower || partition.leader?.isHighWatermarkCurrent ?? true
+        return isCurrent ? nil : question.version >= 5 ? .offsetNotAvailable : .leaderNotAvailable
+    }
+
+    private static func tell(
+        _ found: TimestampOffset?, of partition: Partition, _ question: Question,
+        _ answer: inout Answer
+    ) {
+        guard let found, found.offset < partition.readableEnd(for: question.reader) else {
+            answer.error = unavailability(of: partition, question) ?? .none
+            return
+        }
+        answer.timestamp = found.timestamp.rawValue
+        tell(found.offset, of: partition, &answer)
     }
 
     private static func tell(_ offset: Offset, of partition: Partition, _ answer: inout Answer) {

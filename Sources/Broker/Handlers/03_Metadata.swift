@@ -13,9 +13,10 @@ enum MetadataHandler {
         let request: MetadataRequest = try scope.request()
         let exchange = scope.exchange
         let shard = scope.shard
-        let missing = topicsToCreate(request, exchange.version, shard)
+        let access = scope.access
+        let (missing, denied) = topicsToCreate(request, exchange.version, shard, access)
         guard !missing.isEmpty else {
-            exchange.respond(response(request, exchange, shard))
+            exchange.respond(response(request, exchange, shard, access, denied))
             return
         }
         let bound = LoopBound(shard, on: shard.loop)
@@ -23,32 +24,40 @@ enum MetadataHandler {
             cluster.topicCreation.create(missing) { failures in
                 bound.run { shard in
                     shard.whenKnown(missing.filter { failures[$0] == nil }) {
-                        exchange.respond(response(request, exchange, shard, failures))
+                        let failures = failures.merging(denied) { $1 }
+                        exchange.respond(response(request, exchange, shard, access, failures))
                     }
                 }
             }
         }
     }
 
+    /// Returns the missing topics to create, and the errors of those that the client may not create.
     private static func topicsToCreate(
-        _ request: MetadataRequest, _ version: Int16, _ shard: Shard
-    ) -> [String] {
+        _ request: MetadataRequest, _ version: Int16, _ shard: Shard, _ access: Access?
+    ) -> (names: [String], denied: [String: ErrorCode]) {
         // Before v4 a request could not forbid it.
-        guard version < 4 || request.allowAutoTopicCreation else { return [] }
-        guard shard.brokerSettings.flag("auto.create.topics.enable") else { return [] }
+        guard version < 4 || request.allowAutoTopicCreation else { return ([], [:]) }
+        guard shard.brokerSettings.flag("auto.create.topics.enable") else { return ([], [:]) }
         var names: [String] = []
+        var denied: [String: ErrorCode] = [:]
+        var seen: Set<String> = []
         for topic in request.topics ?? [] {
             guard let name = topic.name, !name.isEmpty, shard.image.topicID(named: name) == nil,
-                TopicName.fault(in: name) == nil, !names.contains(name)
+                seen.insert(name).inserted, access.canSee(.topic, name)
             else { continue }
-            names.append(name)
+            if let access, !access.isAllowed(.create), !access.may(.create, .topic, name) {
+                denied[name] = .topicAuthorizationFailed
+            } else if TopicName.fault(in: name) == nil {
+                names.append(name)
+            }
         }
-        return names
+        return (names, denied)
     }
 
     private static func response(
-        _ request: MetadataRequest, _ exchange: Exchange, _ shard: Shard,
-        _ failures: [String: ErrorCode] = [:]
+        _ request: MetadataRequest, _ exchange: Exchange, _ shard: Shard, _ access: Access?,
+        _ failures: [String: ErrorCode]
     ) -> MetadataResponse {
         let listener = exchange.listener.name
         var response = MetadataResponse()
@@ -64,18 +73,20 @@ enum MetadataHandler {
             response.brokers.append(shown)
         }
         if request.includeClusterAuthorizedOperations, (8...10).contains(exchange.version) {
-            response.clusterAuthorizedOperations = AuthorizedOperations.cluster
+            response.clusterAuthorizedOperations = access.clusterOperations
         }
         let view = TopicView(
             shard: shard, listener: listener, version: exchange.version,
-            showsOperations: request.includeTopicAuthorizedOperations)
+            showsOperations: request.includeTopicAuthorizedOperations, access: access)
         if let asked = request.topics, exchange.version >= 1 || !asked.isEmpty {
             var seen: Set<TopicWish> = []
             for topic in asked where seen.insert(TopicWish(topic)).inserted {
                 response.topics.append(view.topic(topic, failures))
             }
         } else {
-            shard.image.forEachTopic { response.topics.append(view.topic($0)) }
+            shard.image.forEachTopic {
+                if access.canSee(.topic, $0.name) { response.topics.append(view.topic($0)) }
+            }
         }
         return response
     }
@@ -83,12 +94,13 @@ enum MetadataHandler {
 
 /// A topic as it is asked for; asked for twice it is answered once.
 private struct TopicWish: Hashable {
-    let name: String?
+    let name: String
     let id: UUID
 
+    /// The id of an entry that has a name is ignored, so varying it must not make the entry distinct.
     init(_ topic: MetadataRequest.MetadataRequestTopic) {
-        name = topic.name
-        id = topic.topicID
+        name = topic.name ?? ""
+        id = name.isEmpty ? topic.topicID : .zero
     }
 }
 
@@ -98,18 +110,23 @@ private struct TopicView {
     let listener: String
     let version: Int16
     let showsOperations: Bool
+    let access: Access?
 
     func topic(
         _ asked: MetadataRequest.MetadataRequestTopic, _ failures: [String: ErrorCode]
     ) -> MetadataResponse.MetadataResponseTopic {
         let name = asked.name ?? ""
         if name.isEmpty, !asked.topicID.isZero {
-            if let found = shard.image.topic(TopicID(asked.topicID)) { return topic(found) }
+            let found = shard.image.topic(TopicID(asked.topicID))
+            if let found, access.mayDescribe(topic: found.name) { return topic(found) }
             var missing = MetadataResponse.MetadataResponseTopic()
             missing.name = version >= 12 ? nil : ""
             missing.topicID = asked.topicID
-            missing.errorCode = .unknownTopicId
+            missing.errorCode = found == nil ? .unknownTopicId : .topicAuthorizationFailed
             return missing
+        }
+        guard access.mayDescribe(topic: name) else {
+            return .init(errorCode: .topicAuthorizationFailed, name: name)
         }
         if let found = shard.image.topic(named: name) { return topic(found) }
         var missing = MetadataResponse.MetadataResponseTopic()
@@ -118,7 +135,7 @@ private struct TopicView {
             failures[name]
             ?? (TopicName.fault(in: name) == nil
                 ? .unknownTopicOrPartition : .invalidTopicException)
-        if showsOperations { missing.topicAuthorizedOperations = AuthorizedOperations.topic }
+        if showsOperations { missing.topicAuthorizedOperations = access.operations(onTopic: name) }
         return missing
     }
 
@@ -131,7 +148,9 @@ private struct TopicView {
         topic.forEachPartition { number, partition in
             shown.partitions.append(self.partition(number, partition))
         }
-        if showsOperations { shown.topicAuthorizedOperations = AuthorizedOperations.topic }
+        if showsOperations {
+            shown.topicAuthorizedOperations = access.operations(onTopic: topic.name)
+        }
         return shown
     }
 

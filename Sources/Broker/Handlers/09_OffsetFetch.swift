@@ -18,12 +18,15 @@ enum OffsetFetchHandler {
         let exchange = scope.exchange
         let image = scope.shard.image
         let version = exchange.version
+        let access = scope.access
+        // An entry that lists its partitions has a result in proportion to its own size.
+        let groups = scope.limitingRepeats(wire.groups) { $0.topics == nil ? $0.groupID : nil }
         let questions =
             version >= groupsFrom
-            ? wire.groups.map {
-                OffsetQuestion($0, mustBeStable: wire.requireStable, version, image)
+            ? groups.map {
+                OffsetQuestion($0, mustBeStable: wire.requireStable, version, image, access)
             }
-            : [OffsetQuestion(wire, image)]
+            : [OffsetQuestion(wire, image, access)]
         GroupQuery<OffsetAnswer>.run(on: scope.shard, questions.map(\.group)) { index, error in
             OffsetAnswer(failing: questions[index], error)
         } ask: { coordinator, index, reply in
@@ -51,6 +54,13 @@ struct OffsetQuestion: Sendable {
         /// What is wrong with the topic as it was named.
         var error = ErrorCode.none
         let partitions: [Int32]
+
+        /// Marks the topic as unauthorized if the client may not describe it.
+        func authorized(by access: Access?) -> Topic {
+            var topic = self
+            if !access.mayDescribe(topic: name) { topic.error = .topicAuthorizationFailed }
+            return topic
+        }
     }
 
     let group: String
@@ -62,15 +72,19 @@ struct OffsetQuestion: Sendable {
     /// Ids by name, for answers about everything.
     let image: MetadataImage
     let usesIDs: Bool
+    /// Decides which topics a request for all offsets returns.
+    let access: Access?
 
-    init(_ wire: OffsetFetchRequest, _ image: MetadataImage) {
+    init(_ wire: OffsetFetchRequest, _ image: MetadataImage, _ access: Access?) {
+        self.access = access
         mustBeStable = wire.requireStable
         group = wire.groupID
         claim = MemberClaim("")
         topics = wire.topics?.map { topic in
             Topic(
                 name: topic.name, id: image.topicID(named: topic.name) ?? .zero,
-                partitions: topic.partitionIndexes)
+                partitions: topic.partitionIndexes
+            ).authorized(by: access)
         }
         self.image = image
         usesIDs = false
@@ -78,8 +92,9 @@ struct OffsetQuestion: Sendable {
 
     init(
         _ wire: OffsetFetchRequest.OffsetFetchRequestGroup, mustBeStable: Bool, _ version: Int16,
-        _ image: MetadataImage
+        _ image: MetadataImage, _ access: Access?
     ) {
+        self.access = access
         self.mustBeStable = mustBeStable
         let usesIDs = version >= OffsetFetchHandler.topicIDsFrom
         group = wire.groupID
@@ -88,7 +103,8 @@ struct OffsetQuestion: Sendable {
             guard usesIDs else {
                 return Topic(
                     name: topic.name, id: image.topicID(named: topic.name) ?? .zero,
-                    partitions: topic.partitionIndexes)
+                    partitions: topic.partitionIndexes
+                ).authorized(by: access)
             }
             let id = TopicID(topic.topicID)
             guard let known = image.topic(id) else {
@@ -96,6 +112,7 @@ struct OffsetQuestion: Sendable {
                     name: "", id: id, error: .unknownTopicId, partitions: topic.partitionIndexes)
             }
             return Topic(name: known.name, id: id, partitions: topic.partitionIndexes)
+                .authorized(by: access)
         }
         self.image = image
         self.usesIDs = usesIDs
@@ -178,8 +195,13 @@ extension GroupCoordinator {
 
     private func everything(_ question: OffsetQuestion) -> [OffsetAnswer.Topic] {
         var topics: [OffsetAnswer.Topic] = []
-        for (topic, partition, offset) in mind.offsets(of: question.group) {
+        var hidden: String?
+        for (topic, partition, offset) in mind.offsets(of: question.group) where topic != hidden {
             if topics.last?.name != topic {
+                guard question.access.canSee(.topic, topic) else {
+                    hidden = topic
+                    continue
+                }
                 let id = question.image.topicID(named: topic) ?? .zero
                 // A client that goes by ids has no use for a topic that is gone.
                 guard !question.usesIDs || id != .zero else { continue }

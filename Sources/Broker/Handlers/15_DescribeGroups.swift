@@ -13,9 +13,9 @@ enum DescribeGroupsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: DescribeGroupsRequest = try scope.request()
         let exchange = scope.exchange
-        let groups = wire.groups
+        let groups = scope.limitingRepeats(wire.groups)
         let wantsHistory = GroupHistory.isAsked(by: wire.unknownTaggedFields)
-        let operations = wire.includeAuthorizedOperations ? AuthorizedOperations.group : nil
+        let access = scope.access
         GroupQuery<DescribeGroupsResponse.DescribedGroup>.run(on: scope.shard, groups) {
             index, error in
             var shown = DescribeGroupsResponse.DescribedGroup()
@@ -30,7 +30,9 @@ enum DescribeGroupsHandler {
                 shown.errorCode = error
                 if error == .none {
                     shown.show(coordinator.mind.describeClassic(group), exchange.version)
-                    if let operations { shown.authorizedOperations = operations }
+                    if wire.includeAuthorizedOperations {
+                        shown.authorizedOperations = access.operations(onGroup: group)
+                    }
                     shown.unknownTaggedFields = GroupHistory.fields(
                         coordinator.mind.history(of: group), isAsked: wantsHistory)
                 }

@@ -9,6 +9,8 @@ enum ListGroupsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: ListGroupsRequest = try scope.request()
         let exchange = scope.exchange
+        // DESCRIBE on the cluster allows listing every group.
+        let access = scope.access?.isAllowed(.describe) == true ? nil : scope.access
         let gather = ListingGather(missing: scope.shard.peers.count) { error, groups in
             exchange.respond(response(error, groups, wire))
         }
@@ -19,7 +21,8 @@ enum ListGroupsHandler {
                 var groups: [GroupListing] = []
                 for coordinator in shard.coordinatorsInOrder {
                     switch coordinator.refusal {
-                    case nil: groups += coordinator.mind.listing
+                    case nil:
+                        groups += coordinator.mind.listing.filter { access.canSee(.group, $0.id) }
                     case .coordinatorLoadInProgress?: error = .coordinatorLoadInProgress
                     default: break
                     }

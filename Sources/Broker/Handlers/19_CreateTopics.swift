@@ -8,16 +8,17 @@ enum CreateTopicsHandler {
     @Sendable static func handler(
         for scope: RequestScope
     ) -> ControllerAPIs.Handler<CreateTopicsRequest> {
-        let (exchange, node) = (scope.exchange, scope.shard.node)
+        let (access, exchange, node) = (scope.access, scope.exchange, scope.shard.node)
         return { request, version, driver, answer in
             let quota = MutationQuota(of: exchange, node, driver, refusesFrom: 6)
-            handle(request, version: version, driver, quota, answer: answer)
+            handle(request, version: version, driver, quota, access: access, answer: answer)
         }
     }
 
     static func handle(
         _ request: CreateTopicsRequest, version: Int16, _ driver: ControllerDriver,
-        _ quota: MutationQuota? = nil, answer: @escaping (CreateTopicsResponse) -> Void
+        _ quota: MutationQuota? = nil, access: Access? = nil,
+        answer: @escaping (CreateTopicsResponse) -> Void
     ) {
         let topics = request.topics.map { topic in
             NewTopic(
@@ -33,15 +34,16 @@ enum CreateTopicsHandler {
             late: { results, error in results.map { $0.overtaken(by: error) } }
         ) { controller, _ in
             controller.createTopics(
-                topics, validateOnly: request.validateOnly, isWithinQuota: quota.allows)
+                topics, validateOnly: request.validateOnly, isWithinQuota: quota.allows,
+                isVisible: { access.canSee(.topic, $0) })
         } completion: { outcome in
             var response = CreateTopicsResponse()
             response.throttleTimeMs = quota.throttleTimeMs
             switch outcome {
-            case .success(let results): response.topics = results.map(result)
+            case .success(let results): response.topics = results.map { result($0, access) }
             case .failure(let error):
                 response.topics = topics.map {
-                    result(TopicResult(name: $0.name, outcome: .failure(error)))
+                    result(TopicResult(name: $0.name, outcome: .failure(error)), access)
                 }
             }
             answer(response)
@@ -49,7 +51,7 @@ enum CreateTopicsHandler {
     }
 
     private static func result(
-        _ result: TopicResult<CreatedTopic>
+        _ result: TopicResult<CreatedTopic>, _ access: Access?
     ) -> CreateTopicsResponse.CreatableTopicResult {
         var shown = CreateTopicsResponse.CreatableTopicResult()
         shown.name = result.name
@@ -57,6 +59,14 @@ enum CreateTopicsHandler {
         switch result.outcome {
         case .success(let topic):
             shown.topicID = topic.id.uuid
+            // The shape and configuration of the new topic need DESCRIBE_CONFIGS (KIP-525).
+            guard access?.isAllowed(.describeConfigs, .topic, result.name) != false else {
+                shown.topicConfigErrorCode = ErrorCode.topicAuthorizationFailed.rawValue
+                shown.numPartitions = -1
+                shown.replicationFactor = -1
+                shown.configs = []
+                return shown
+            }
             shown.numPartitions = topic.partitions
             shown.replicationFactor = topic.replicationFactor
             shown.configs = topic.configs.map { config in

@@ -28,7 +28,10 @@ enum DeleteTopicsHandler {
             late: { results, error in results.map { $0.overtaken(by: error) } }
         ) { controller, _ throws(ControllerError) in
             try controller.deleteTopics(
-                meant, isAllowed: { access?.may(.delete, .topic, $0) ?? true },
+                meant,
+                isAllowed: {
+                    access?.may(.delete, .topic, $0) != false && access.canSee(.topic, $0)
+                },
                 isWithinQuota: quota.allows)
         } completion: { outcome in
             var response = DeleteTopicsResponse()

@@ -42,20 +42,22 @@ enum DescribeConfigsHandler {
         to request: DescribeConfigsRequest, _ view: View
     ) -> DescribeConfigsResponse {
         var response = DescribeConfigsResponse()
-        response.results = request.resources.map { result($0, request, view) }
+        var cache = ConfigCache()
+        response.results = request.resources.map { result($0, request, view, &cache) }
         return response
     }
 
     private static func result(
         _ resource: DescribeConfigsRequest.DescribeConfigsResource,
-        _ request: DescribeConfigsRequest, _ view: View
+        _ request: DescribeConfigsRequest, _ view: View, _ cache: inout ConfigCache
     ) -> DescribeConfigsResponse.DescribeConfigsResult {
         var result = DescribeConfigsResponse.DescribeConfigsResult()
         result.resourceType = resource.resourceType
         result.resourceName = resource.resourceName
         result.errorMessage = nil
-        let settings: [ResolvedSetting]
-        switch ConfigResourceKind(rawValue: resource.resourceType) {
+        let settings: () -> [ResolvedSetting]
+        let kind = ConfigResourceKind(rawValue: resource.resourceType)
+        switch kind {
         case .topic:
             guard TopicName.fault(in: resource.resourceName) == nil else {
                 result.errorCode = .invalidTopicException
@@ -65,13 +67,13 @@ enum DescribeConfigsHandler {
                 result.errorCode = .unknownTopicOrPartition
                 return result
             }
-            settings = topicSettings(resource.resourceName, view)
+            settings = { topicSettings(resource.resourceName, view) }
         case .broker where resource.resourceName.isEmpty || view.isOwn(resource.resourceName):
-            settings = brokerSettings(isDefault: resource.resourceName.isEmpty, view)
+            settings = { brokerSettings(isDefault: resource.resourceName.isEmpty, view) }
         case .brokerLogger where view.isOwn(resource.resourceName):
-            let wanted = resource.configurationKeys.map(Set.init)
-            result.configs = LoggerLevels.described(view.logging)
-                .filter { wanted?.contains($0.name) ?? true }
+            result.configs = cache.configs(of: resource, in: view.image) {
+                LoggerLevels.described(view.logging)
+            }
             return result
         case .broker, .brokerLogger:
             result.errorCode = .invalidRequest
@@ -85,21 +87,20 @@ enum DescribeConfigsHandler {
                 result.errorMessage = "Group name must not be empty"
                 return result
             }
-            settings = groupSettings(resource.resourceName, view)
+            settings = { groupSettings(resource.resourceName, view) }
         case .clientMetrics:
-            settings = ResolvedSetting.clientMetrics(
-                view.image.dictionary(of: ConfigResource(.clientMetrics, resource.resourceName)))
+            let own = ConfigResource(kind, resource.resourceName)
+            settings = { ResolvedSetting.clientMetrics(view.image.dictionary(of: own)) }
         default:
             result.errorCode = .invalidRequest
             result.errorMessage = "resource type \(resource.resourceType) is not served"
             return result
         }
-        let wanted = resource.configurationKeys.map(Set.init)
-        result.configs =
-            settings
-            .filter { wanted?.contains($0.setting.name) ?? true }
-            .filter { !$0.setting.isInternal || $0.source != .standard }
-            .map { .init($0, request) }
+        result.configs = cache.configs(of: resource, in: view.image) {
+            settings()
+                .filter { !$0.setting.isInternal || $0.source != .standard }
+                .map { .init($0, request) }
+        }
         return result
     }
 

@@ -38,7 +38,8 @@ enum EnvelopeHandler {
                 response.responseData = data
                 outer.respond(response)
             },
-            redirected: { answer(outer, .notController) })
+            redirected: { answer(outer, .notController) },
+            responses: scope.shard.node.controllerResponseBudget)
         let shard = scope.shard
         do throws(RequestError) {
             try RequestServer(listener: outer.listener, shard: shard, table: .served)

@@ -37,7 +37,7 @@ enum DescribeClusterHandler {
         let shard = scope.shard
         let name = scope.exchange.listener.name
         if request.includeClusterAuthorizedOperations {
-            response.clusterAuthorizedOperations = AuthorizedOperations.cluster
+            response.clusterAuthorizedOperations = scope.access.clusterOperations
         }
         if request.endpointType == brokersType {
             response.controllerID = shard.shownController(on: name).rawValue

@@ -15,7 +15,7 @@ enum DescribeProducersHandler {
     }
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
-        let request: DescribeProducersRequest = try scope.request()
+        let request = limitingRepeats(in: try scope.request(), scope)
         let shard = scope.shard
         var items: [PartitionQuery<Int32, Answer>.Item] = []
         for topic in request.topics {
@@ -32,6 +32,23 @@ enum DescribeProducersHandler {
         } finish: { answers in
             exchange.respond(response(request, answers))
         }
+    }
+
+    /// Removes the entries that name a partition more than `RequestEntries.repeatsMax` times.
+    private static func limitingRepeats(
+        in request: DescribeProducersRequest, _ scope: RequestScope
+    ) -> DescribeProducersRequest {
+        let entries = request.topics.enumerated().flatMap { position, topic in
+            topic.partitionIndexes.map {
+                (position: position, name: TopicPartition(topic.name, $0))
+            }
+        }
+        var limited = request
+        for position in limited.topics.indices { limited.topics[position].partitionIndexes = [] }
+        for entry in scope.limitingRepeats(entries, by: { Optional($0.name) }) {
+            limited.topics[entry.position].partitionIndexes.append(entry.name.partition)
+        }
+        return limited
     }
 
     private static func answer(_ shard: Shard, _ key: PartitionKey, _ index: Int32) -> Answer {

@@ -11,7 +11,8 @@ enum DescribeTransactionsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeTransactionsRequest = try scope.request()
         let exchange = scope.exchange
-        let ids = request.transactionalIDs
+        let ids = scope.limitingRepeats(request.transactionalIDs)
+        let access = scope.access
         let gather = Gather<Shown>(count: ids.count) { shown in
             var response = DescribeTransactionsResponse()
             response.transactionStates = shown
@@ -32,7 +33,7 @@ enum DescribeTransactionsHandler {
                     guard let found = coordinator.mind.transactions[id] else {
                         return refused(.transactionalIdNotFound)
                     }
-                    let shown = Shown(id, found)
+                    let shown = Shown(id, found, access)
                     home.run { $0.take(index, shown) }
                 }
             }
@@ -47,14 +48,15 @@ extension DescribeTransactionsResponse.TransactionState {
         errorCode = error
     }
 
-    fileprivate init(_ id: String, _ found: Transaction) {
+    fileprivate init(_ id: String, _ found: Transaction, _ access: Access?) {
         self.init(id, .none)
         transactionState = found.state.name
         transactionTimeoutMs = Int32(clamping: found.timeout.inMilliseconds)
         transactionStartTimeMs = found.startedAt.rawValue
         producerID = found.producerID.rawValue
         producerEpoch = found.epoch
-        topics = found.partitions.byTopic.map { topic, partitions in
+        topics = found.partitions.byTopic.compactMap { topic, partitions in
+            guard access.canSee(.topic, topic) else { return nil }
             var shown = DescribeTransactionsResponse.TopicData()
             shown.topic = topic
             shown.partitions = partitions

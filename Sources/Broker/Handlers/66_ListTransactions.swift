@@ -27,10 +27,11 @@ enum ListTransactionsHandler {
             }
             respond(exchange, response, matching: request.transactionalIDPattern ?? "", node)
         }
+        let filter = TransactionFilter(request, scope.access)
         let home = LoopBound(gather, on: scope.shard.loop)
         for (index, peer) in peers.enumerated() {
             peer.run { shard in
-                let found = list(request, shard)
+                let found = list(filter, shard)
                 home.run { $0.take(index, found) }
             }
         }
@@ -67,7 +68,7 @@ enum ListTransactionsHandler {
     }
 
     private static func list(
-        _ request: ListTransactionsRequest, _ shard: Shard
+        _ filter: TransactionFilter, _ shard: Shard
     ) -> ([Shown], isWhole: Bool) {
         var shown: [Shown] = []
         for coordinator in shard.transactions.inOrder {
@@ -77,7 +78,7 @@ enum ListTransactionsHandler {
             default: continue
             }
             for (id, transaction) in coordinator.mind.transactions
-            where request.wants(transaction, at: shard.loop.wallTime) {
+            where filter.matches(id, transaction, at: shard.loop.wallTime) {
                 var state = Shown()
                 state.transactionalID = id
                 state.producerID = transaction.producerID.rawValue
@@ -89,13 +90,25 @@ enum ListTransactionsHandler {
     }
 }
 
-extension ListTransactionsRequest {
-    /// No filter of a kind lets all pass; the duration wants transactions that have run for longer.
-    fileprivate func wants(_ transaction: Transaction, at now: Timestamp) -> Bool {
-        (stateFilters.isEmpty || stateFilters.contains(transaction.state.name))
-            && (producerIDFilters.isEmpty
-                || producerIDFilters.contains(transaction.producerID.rawValue))
-            && (durationFilter < 0
-                || now - transaction.startedAt > .milliseconds(durationFilter))
+/// Selects the transactions that a ListTransactions request matches and that its client may describe.
+private struct TransactionFilter: Sendable {
+    private let states: Set<String>
+    private let producerIDs: Set<Int64>
+    private let durationMs: Int64
+    private let access: Access?
+
+    init(_ request: ListTransactionsRequest, _ access: Access?) {
+        states = Set(request.stateFilters)
+        producerIDs = Set(request.producerIDFilters)
+        durationMs = request.durationFilter
+        self.access = access
+    }
+
+    /// An empty filter matches everything. The duration selects transactions that have run for longer.
+    func matches(_ id: String, _ transaction: Transaction, at now: Timestamp) -> Bool {
+        (states.isEmpty || states.contains(transaction.state.name))
+            && (producerIDs.isEmpty || producerIDs.contains(transaction.producerID.rawValue))
+            && (durationMs < 0 || now - transaction.startedAt > .milliseconds(durationMs))
+            && access.canSee(.transactionalID, id)
     }
 }

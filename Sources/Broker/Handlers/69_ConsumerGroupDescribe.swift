@@ -12,10 +12,10 @@ enum ConsumerGroupDescribeHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: ConsumerGroupDescribeRequest = try scope.request()
         let exchange = scope.exchange
-        let groups = wire.groupIDs
+        let groups = scope.limitingRepeats(wire.groupIDs)
         let wantsHistory = GroupHistory.isAsked(by: wire.unknownTaggedFields)
         let image = scope.shard.image
-        let operations = wire.includeAuthorizedOperations ? AuthorizedOperations.group : nil
+        let access = scope.access
         GroupQuery<Group>.run(on: scope.shard, groups) { index, error in
             var shown = Group()
             shown.groupID = groups[index]
@@ -29,7 +29,15 @@ enum ConsumerGroupDescribeHandler {
                 shown.errorCode = error
                 if error == .none {
                     shown.show(coordinator.mind.describeConsumer(group), image)
-                    if let operations { shown.authorizedOperations = operations }
+                    guard access.canSee(topics: shown.topicNames) else {
+                        return reply(
+                            Group(
+                                errorCode: .topicAuthorizationFailed,
+                                errorMessage: Access.hiddenTopicsMessage, groupID: group))
+                    }
+                    if wire.includeAuthorizedOperations {
+                        shown.authorizedOperations = access.operations(onGroup: group)
+                    }
                     shown.unknownTaggedFields = GroupHistory.fields(
                         coordinator.mind.history(of: group), isAsked: wantsHistory)
                 }
@@ -44,6 +52,14 @@ enum ConsumerGroupDescribeHandler {
 }
 
 extension ConsumerGroupDescribeResponse.DescribedGroup {
+    /// Every topic that the description names.
+    fileprivate var topicNames: [String] {
+        members.flatMap { member in
+            member.subscribedTopicNames + member.assignment.topicPartitions.map(\.topicName)
+                + member.targetAssignment.topicPartitions.map(\.topicName)
+        }
+    }
+
     fileprivate mutating func show(_ found: ConsumerDescription?, _ image: MetadataImage) {
         guard let found else {
             errorCode = .groupIdNotFound

@@ -13,26 +13,38 @@ enum DescribeTopicPartitionsHandler {
         let limit = min(
             max(Int(request.responsePartitionLimit), 1),
             shard.brokerSettings.int("max.request.partition.size.limit"))
-        var page = Page(shard: shard, listener: scope.exchange.listener.name, room: limit)
+        let access = scope.access
+        var page = Page(
+            shard: shard, listener: scope.exchange.listener.name, access: access, room: limit)
+        var denied: [DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic] = []
         let start = request.cursor
         if request.topics.isEmpty {
-            shard.image.forEachTopic(from: start?.topicName) { page.add($0, from: start) }
+            shard.image.forEachTopic(from: start?.topicName) {
+                guard page.response.nextCursor == nil, access.canSee(.topic, $0.name) else {
+                    return
+                }
+                page.add($0, from: start)
+            }
         } else {
             for name in Set(request.topics.map(\.name)).sorted() {
                 if let start, name < start.topicName { continue }
-                if let topic = shard.image.topic(named: name) {
+                if !access.mayDescribe(topic: name) {
+                    denied.append(.init(errorCode: .topicAuthorizationFailed, name: name))
+                } else if let topic = shard.image.topic(named: name) {
                     page.add(topic, from: start)
                 } else {
                     page.addMissing(name)
                 }
             }
         }
+        page.response.topics += denied
         scope.exchange.respond(page.response)
     }
 
     private struct Page {
         let shard: Shard
         let listener: String
+        let access: Access?
         var room: Int
         var response = DescribeTopicPartitionsResponse()
 
@@ -42,7 +54,7 @@ enum DescribeTopicPartitionsHandler {
             missing.name = name
             missing.errorCode =
                 TopicName.fault(in: name) == nil ? .unknownTopicOrPartition : .invalidTopicException
-            missing.topicAuthorizedOperations = AuthorizedOperations.topic
+            missing.topicAuthorizedOperations = access.operations(onTopic: name)
             response.topics.append(missing)
         }
 
@@ -59,7 +71,7 @@ enum DescribeTopicPartitionsHandler {
             shown.name = topic.name
             shown.topicID = topic.id.uuid
             shown.isInternal = InternalTopics.contains(topic.name)
-            shown.topicAuthorizedOperations = AuthorizedOperations.topic
+            shown.topicAuthorizedOperations = access.operations(onTopic: topic.name)
             topic.forEachPartition { number, partition in
                 guard number >= first, response.nextCursor == nil else { return }
                 guard room > 0 else {

@@ -13,7 +13,7 @@ enum ShareGroupDescribeHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: ShareGroupDescribeRequest = try scope.request()
         let exchange = scope.exchange
-        let groups = wire.groupIDs
+        let groups = scope.limitingRepeats(wire.groupIDs)
         let finish = { (shown: [Group]) in
             var response = ShareGroupDescribeResponse()
             response.groups = shown
@@ -25,7 +25,7 @@ enum ShareGroupDescribeHandler {
         }
         let wantsHistory = GroupHistory.isAsked(by: wire.unknownTaggedFields)
         let image = scope.shard.image
-        let operations = wire.includeAuthorizedOperations ? AuthorizedOperations.group : nil
+        let access = scope.access
         GroupQuery<Group>.run(on: scope.shard, groups) { index, error in
             Group(errorCode: error, groupID: groups[index])
         } ask: { coordinator, index, reply in
@@ -34,7 +34,15 @@ enum ShareGroupDescribeHandler {
                 var shown = Group(errorCode: error, groupID: group)
                 if error == .none {
                     shown.show(coordinator.mind.describeShare(group), image)
-                    if let operations { shown.authorizedOperations = operations }
+                    guard access.canSee(topics: shown.topicNames) else {
+                        return reply(
+                            Group(
+                                errorCode: .topicAuthorizationFailed,
+                                errorMessage: Access.hiddenTopicsMessage, groupID: group))
+                    }
+                    if wire.includeAuthorizedOperations {
+                        shown.authorizedOperations = access.operations(onGroup: group)
+                    }
                     shown.unknownTaggedFields = GroupHistory.fields(
                         coordinator.mind.history(of: group), isAsked: wantsHistory)
                 }
@@ -47,6 +55,11 @@ enum ShareGroupDescribeHandler {
 }
 
 extension ShareGroupDescribeResponse.DescribedGroup {
+    /// Every topic that the description names.
+    fileprivate var topicNames: [String] {
+        members.flatMap { $0.subscribedTopicNames + $0.assignment.topicPartitions.map(\.topicName) }
+    }
+
     fileprivate mutating func show(_ found: ShareDescription?, _ image: MetadataImage) {
         guard let found else {
             errorCode = groupID.isEmpty ? .invalidGroupId : .groupIdNotFound

@@ -30,6 +30,15 @@ enum StreamsGroupHeartbeatHandler {
                 exchange.respond(response(.error(.unsupportedVersion)))
                 return
             }
+            // Statuses and endpoints name topics of the stored topology, which the request need not contain.
+            guard
+                wire.memberEpoch < 0
+                    || access.canSee(
+                        topics: Array(coordinator.mind.topics(ofStreams: request.groupID)))
+            else {
+                exchange.respond(response(.error(.topicAuthorizationFailed)))
+                return
+            }
             coordinator.handle(request.groupID) { [weak coordinator] reply in
                 let reply = coordinator?.withTopics(reply, of: request.groupID, access) ?? reply
                 exchange.respond(response(reply))

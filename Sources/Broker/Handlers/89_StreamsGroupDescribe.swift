@@ -12,7 +12,7 @@ enum StreamsGroupDescribeHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: StreamsGroupDescribeRequest = try scope.request()
         let exchange = scope.exchange
-        let groups = wire.groupIDs
+        let groups = scope.limitingRepeats(wire.groupIDs)
         let finish = { (shown: [Group]) in
             var response = StreamsGroupDescribeResponse()
             response.groups = shown
@@ -23,7 +23,7 @@ enum StreamsGroupDescribeHandler {
             return
         }
         let wantsHistory = GroupHistory.isAsked(by: wire.unknownTaggedFields)
-        let operations = wire.includeAuthorizedOperations ? AuthorizedOperations.group : nil
+        let access = scope.access
         GroupQuery<Group>.run(on: scope.shard, groups) { index, error in
             Group(errorCode: error, groupID: groups[index])
         } ask: { coordinator, index, reply in
@@ -32,7 +32,15 @@ enum StreamsGroupDescribeHandler {
                 var shown = Group(errorCode: error, groupID: group)
                 if error == .none {
                     shown.show(coordinator.mind.describeStreams(group))
-                    if let operations { shown.authorizedOperations = operations }
+                    guard access.canSee(topics: shown.topicNames) else {
+                        return reply(
+                            Group(
+                                errorCode: .topicAuthorizationFailed,
+                                errorMessage: Access.hiddenTopicsMessage, groupID: group))
+                    }
+                    if wire.includeAuthorizedOperations {
+                        shown.authorizedOperations = access.operations(onGroup: group)
+                    }
                     shown.unknownTaggedFields = GroupHistory.fields(
                         coordinator.mind.history(of: group), isAsked: wantsHistory)
                 }
@@ -45,6 +53,14 @@ enum StreamsGroupDescribeHandler {
 }
 
 extension StreamsGroupDescribeResponse.DescribedGroup {
+    /// Every topic that the description names.
+    fileprivate var topicNames: [String] {
+        (topology?.subtopologies ?? []).flatMap { part in
+            part.sourceTopics + part.repartitionSinkTopics
+                + (part.repartitionSourceTopics + part.stateChangelogTopics).map(\.name)
+        }
+    }
+
     fileprivate mutating func show(_ found: StreamsDescription?) {
         guard let found else {
             errorCode = groupID.isEmpty ? .invalidGroupId : .groupIdNotFound

@@ -13,7 +13,8 @@ enum DescribeShareGroupOffsetsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: DescribeShareGroupOffsetsRequest = try scope.request()
         let exchange = scope.exchange
-        let questions = wire.groups
+        let questions = scope.limitingRepeats(wire.groups) { $0.topics == nil ? $0.groupID : nil }
+        let access = scope.access
         let finish = { (groups: [Group]) in
             var response = DescribeShareGroupOffsetsResponse()
             response.groups = groups
@@ -29,7 +30,7 @@ enum DescribeShareGroupOffsetsHandler {
             let question = questions[index]
             coordinator.whenCommitted(question.groupID) { error in
                 guard error == .none else { return reply(refusal(question, error)) }
-                describe(question, coordinator, reply)
+                describe(question, coordinator, access, reply)
             }
         } finish: {
             finish($0)
@@ -44,15 +45,19 @@ enum DescribeShareGroupOffsetsHandler {
     }
 
     private static func describe(
-        _ question: Question, _ coordinator: GroupCoordinator, _ reply: @escaping (Group) -> Void
+        _ question: Question, _ coordinator: GroupCoordinator, _ access: Access?,
+        _ reply: @escaping (Group) -> Void
     ) {
         let shard = coordinator.shard
         let topics =
             question.topics?.map { topic in
-                Asked(
-                    name: topic.topicName, id: shard.image.topicID(named: topic.topicName),
-                    partitions: topic.partitions)
-            } ?? known(to: coordinator, question.groupID)
+                let isAllowed = access.mayDescribe(topic: topic.topicName)
+                return Asked(
+                    name: topic.topicName,
+                    id: isAllowed ? shard.image.topicID(named: topic.topicName) : nil,
+                    partitions: topic.partitions,
+                    error: isAllowed ? .none : .topicAuthorizationFailed)
+            } ?? known(to: coordinator, question.groupID).filter { access.canSee(.topic, $0.name) }
         let keys = topics.flatMap { topic in
             topic.id.map { id in topic.partitions.map { PartitionKey(id, $0) } } ?? []
         }
@@ -80,13 +85,15 @@ enum DescribeShareGroupOffsetsHandler {
         let name: String
         let id: TopicID?
         let partitions: [Int32]
+        var error = ErrorCode.none
 
         func shown(_ found: [PartitionKey: ShareGroupOffset]) -> Topic {
             var topic = Topic()
             topic.topicName = name
             topic.topicID = (id ?? .zero).uuid
             topic.partitions = partitions.map { number in
-                let place = id.flatMap { found[PartitionKey($0, number)] } ?? ShareGroupOffset()
+                let place =
+                    id.flatMap { found[PartitionKey($0, number)] } ?? ShareGroupOffset(error: error)
                 return .init(
                     partitionIndex: number, startOffset: place.startOffset,
                     leaderEpoch: place.leaderEpoch, lag: place.lag, errorCode: place.error)

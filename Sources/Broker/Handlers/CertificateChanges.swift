@@ -8,7 +8,10 @@ internal import WireMessages
 /// the files (KIP-226).
 enum CertificateChanges {
     static func forward(_ request: IncrementalAlterConfigsRequest, _ scope: RequestScope) {
-        guard let settings = settings(after: request, scope.shard) else { return scope.forward() }
+        // The check reads files that the request names, so only an authorized client may cause it.
+        guard scope.access?.isAllowed(.alterConfigs) != false,
+            let settings = settings(after: request, scope.shard)
+        else { return scope.forward() }
         let asking = LoopBound(scope, on: scope.shard.loop)
         scope.shard.node.security.check(settings) { problem in
             asking.post { scope in

@@ -106,11 +106,15 @@ extension RequestScope {
     ) {
         let exchange = exchange
         withController { controller in
-            guard controller.isActive || !exchange.isForwarded else {
-                exchange.redirect()
-                return
+            let run = {
+                guard controller.isActive || !exchange.isForwarded else {
+                    exchange.redirect()
+                    return
+                }
+                handler(request, exchange.version, controller) { exchange.respond($0) }
             }
-            handler(request, exchange.version, controller) { exchange.respond($0) }
+            let isAdmin = Request.apiKey.facts?.isForwarded == true
+            if isAdmin { controller.turns.runInOrder(run) } else { run() }
         }
     }
 

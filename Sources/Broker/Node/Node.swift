@@ -28,6 +28,12 @@ public final class Node: Sendable {
     let requestBudget: RequestBudget
     /// What is on its way, as much again.
     let arrivalBudget: RequestBudget
+    /// The memory of unread responses on broker listeners.
+    let responseBudget: ResponseBudget
+    /// A separate budget for controller listeners, which the clients of a broker cannot exhaust.
+    let controllerResponseBudget: ResponseBudget
+    /// Held by the background thread that decompresses a large batch, so that only one is in memory at a time.
+    let largeDecompression = Mutex(())
     /// What throttled replicas may send, and fetch.
     let leaderQuota = ReplicationQuota()
     let followerQuota = ReplicationQuota()
@@ -81,6 +87,10 @@ public final class Node: Sendable {
             limit: bytesMax > 0
                 ? bytesMax : max(RequestBudget.standard, configuration.requestMaxBytes))
         arrivalBudget = RequestBudget(limit: requestBudget.limit)
+        let responseMax = max(ResponseBudget.standardResponseMax, configuration.requestMaxBytes)
+        responseBudget = ResponseBudget(responseMax: responseMax)
+        controllerResponseBudget = ResponseBudget(
+            limit: ResponseBudget.standardLimit / 4, responseMax: responseMax)
         tokenKeys = configuration.settings.tokenSecret.map(TokenKeys.init)
         fetching = FetchSettings(configuration)
         fetchSessionSlots = configuration.settings.int("max.incremental.fetch.session.cache.slots")

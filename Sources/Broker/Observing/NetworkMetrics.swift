@@ -6,6 +6,7 @@ internal import Wire
 final class NetworkMetrics {
     private let registry: Metrics
     private let paused: Counter
+    private var limits: [RequestLimit: Counter] = [:]
     private var listeners: [String: ListenerMetrics] = [:]
     /// By API, version and who asks, made when first seen.
     private var requests: [Int64: Counter] = [:]
@@ -15,6 +16,9 @@ final class NetworkMetrics {
     init(registry: Metrics) {
         self.registry = registry
         paused = registry.counter(Catalogue.readsPaused)
+        for limit in RequestLimit.allCases {
+            limits[limit] = registry.counter(Catalogue.requestLimitsReached, limit.rawValue)
+        }
     }
 
     /// The cells of a listener, which connections ask for once.
@@ -26,6 +30,8 @@ final class NetworkMetrics {
     }
 
     func readingPaused() { paused.add() }
+
+    func limitReached(_ limit: RequestLimit) { limits[limit]?.add() }
 
     /// From the request's arrival to its answer, waiting for replicas or records included.
     func requestAnswered(_ api: ApiKey, isFollower: Bool, took: Duration, at now: Instant) {

@@ -20,6 +20,8 @@ final class PartitionGauges {
     private let lag: Gauge
     private let requestBytes: Gauge
     private let requestBytesLeft: Gauge
+    private let responseBytes: Gauge
+    private let responsesWaiting: Gauge
     private let registry: Metrics
     private var sizes: [PartitionKey: (name: TopicPartition, cell: Gauge)] = [:]
     /// Sizes are summed up over segments: less often.
@@ -39,6 +41,8 @@ final class PartitionGauges {
         lag = registry.gauge(Catalogue.fetcherMaxLag, "Replica")
         requestBytes = registry.gauge(Catalogue.memoryPoolUsed)
         requestBytesLeft = registry.gauge(Catalogue.memoryPoolAvailable)
+        responseBytes = registry.gauge(Catalogue.responseMemoryUsed)
+        responsesWaiting = registry.gauge(Catalogue.responsesWaiting)
     }
 
     func count(_ shard: Shard) {
@@ -60,6 +64,9 @@ final class PartitionGauges {
             let failed = shard.storage.directories.filter(\.isOffline)
             offlineDirectories.set(Int64(failed.count))
             requestBytesLeft.set(Int64(max(0, budget.limit - used)))
+            let responses = [shard.node.responseBudget, shard.node.controllerResponseBudget]
+            responseBytes.set(Int64(responses.reduce(0) { $0 + $1.used }))
+            responsesWaiting.set(Int64(responses.reduce(0) { $0 + $1.waitingCount }))
         }
         shard.metrics.sessionPartitions.set(Int64(shard.sessions.partitionCount))
         if round % Self.roundsBetweenSizes == 0 { measure(shard) }

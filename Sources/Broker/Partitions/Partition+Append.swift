@@ -18,6 +18,7 @@ extension Partition {
 
     /// A producer's records (`protocol.md` §12): validated, stamped and appended, not yet committed.
     func append(_ part: ProducePart, acknowledgement: Acknowledgement, version: Int16) -> Appended {
+        shard.appendAllowance.work += AppendAllowance.workEach
         guard !isOffline, !directory.isOffline else {
             return .refused(.failure(.kafkaStorageError))
         }
@@ -51,8 +52,14 @@ extension Partition {
                 rules.unpackedMax = min(rules.unpackedMax, LargeBatches.unpackedMin)
                 validated = try BatchValidator.validate(
                     part.records, rules: rules, now: shard.loop.wallTime)
+                shard.appendAllowance.work +=
+                    (part.records.count + validated.unpackedBytes)
+                    * (validated.isRepacked ? AppendAllowance.recompressionFactor : 1)
             }
         } catch {
+            // A rejection does not report how much was decompressed.
+            let isCompressed = part.weight > part.records.count
+            shard.appendAllowance.work += isCompressed ? LargeBatches.unpackedMin : part.weight
             if part.checked == nil, error.exceedsUnpackedMax { return .isLarge }
             shard.metrics.rejected(error)
             return .refused(ProduceOutcome(error))

@@ -183,6 +183,9 @@ extension Partition {
     /// Nil where there is damage: the reader asks again when it was looked at.
     func pieces(of slice: LogSlice) throws(LogError) -> [OutgoingPiece]? {
         guard !slice.isEmpty else { return [] }
+        guard slice.count > Self.copiedRunMax || shard.mayCopy(slice.count) else {
+            return slice.piece(check(from: slice.start.offset)).map { [$0] } ?? []
+        }
         if let epoch = leader?.leaderEpoch,
             let bytes = shard.newestBatches.bytes(newest, ifAllOf: slice, in: epoch)
         {

@@ -49,7 +49,13 @@ final class Shard {
     private(set) var fetchMaxBytes: Int
     private static let fetchMaxBytesName = "fetch.max.bytes"
     let storage: BrokerStorage
+    let turns: TurnScheduler
     var largeBatches = LargeBatches()
+    /// The number of searches by timestamp that are waiting for a background thread.
+    var backgroundSearches = 0
+    var appendAllowance = AppendAllowance()
+    /// The bytes of records that the current read may still copy into its response.
+    var copyAllowance = Shard.copiedBytesMax
     var newestBatches = NewestBatches()
     /// Those whose settings changed with the metadata that is being taken up.
     var partitionsWithNewSettings: [Partition] = []
@@ -104,6 +110,7 @@ final class Shard {
         self.loop = loop
         self.node = node
         self.storage = storage
+        turns = TurnScheduler(on: loop)
         brokerSettings = node.configuration.settings
         fetchMaxBytes = node.configuration.settings.int(Self.fetchMaxBytesName)
         authorizer = node.configuration.authorization.map { Authorizer(beforeRulesOf: $0) }
@@ -165,7 +172,7 @@ final class Shard {
                 outcomes.append((part.index, answer(missing(part.key), to: part)))
                 continue
             }
-            if largeBatches.holds(part, of: batch) { continue }
+            if defers(part, of: batch) { continue }
             if part.wish != nil, !part.isEnlisted, holds(part, of: batch, for: partition) {
                 continue
             }
@@ -270,6 +277,7 @@ final class Shard {
         _ parts: [FetchPart], for reader: FetchReader, limit: Int, isArrival: Bool
     ) -> [(Int, FetchAnswer)] {
         metrics.fetchPartitionsRead.add(Int64(parts.count))
+        resetCopyAllowance()
         var room = limit
         var isEmpty = true
         var results: [(Int, FetchAnswer)] = []

@@ -150,6 +150,7 @@ extension Shard {
             }
             var part = part
             part.isEnlisted = true
+            part.isDequeued = false
             produce(batch.with([part]))
         }
     }

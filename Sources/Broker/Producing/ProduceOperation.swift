@@ -55,6 +55,9 @@ struct ProducePart: Sendable {
     /// What was found elsewhere, of a batch that is large when it is unpacked.
     var checked: Result<ValidatedBatch, BatchRejection>?
 
+    /// True if the part has left its partition's queue in `LargeBatches` and must not be queued again.
+    var isDequeued = false
+
     /// How much work the records are, in bytes of plain ones: those that are packed count 64 times.
     var weight: Int {
         guard records.count >= RecordBatchHeader.size else { return records.count }

@@ -14,6 +14,9 @@ internal import Wire
 /// bytes not taken by the peer, the connection begins and reads nothing more until all are below their limits
 /// again. So it reads nothing while the node's `RequestBudget` is spent, unless it is another node's. What comes in
 /// one read may be thousands of requests: after `turnMax` others have theirs.
+///
+/// Unread responses are charged to the node's `ResponseBudget`. Requests that arrive when the loop has used up its time
+/// slice wait in the `TurnScheduler`.
 final class ClientConnection: ConnectionHandler {
     /// Requests of one connection worked on at once.
     static let inFlightMax = 256
@@ -24,6 +27,12 @@ final class ClientConnection: ConnectionHandler {
 
     /// How long the requests of one read may keep the loop.
     private static let turnMax = Duration.milliseconds(2)
+    private static let turnNanoseconds = turnMax.inMilliseconds * 1_000_000
+    /// The size up to which a request of `latencySensitive` starts even if the loop's time slice is used up.
+    private static let promptFrameMax = 32 << 10
+    private static let latencySensitive: Set<ApiKey> = [
+        .produce, .fetch, .heartbeat, .consumerGroupHeartbeat, .apiVersions,
+    ]
 
     /// The broker whose heartbeats come by this connection.
     var heartbeatOf: BrokerID?
@@ -35,9 +44,16 @@ final class ClientConnection: ConnectionHandler {
     private var slots: [Answer?] = []
     private var firstSlot: UInt64 = 0
     /// Bytes of the requests begun and not answered.
-    private var inFlightBytes = 0
+    var inFlightBytes = 0
     /// Bytes of answers that wait for those before them.
-    private var waitingBytes = 0
+    var waitingBytes = 0
+    /// The memory of the responses in the send queue.
+    var unread = UnreadResponses()
+    /// The bytes that are charged to the `ResponseBudget`.
+    var chargedBytes = 0
+    var responseMemory = ResponseMemory()
+    /// Whether the last requests took `turnMax` or longer to start.
+    private var isExpensive = false
     private var isReading = true
     /// In line for room in the node's budget.
     private var isInLine = false
@@ -100,34 +116,61 @@ final class ClientConnection: ConnectionHandler {
         take(frames)
     }
 
-    private func take(_ frames: [SharedBytes]) {
-        let began = frames.count > 1 ? connection.loop.clock : .zero
+    /// Starts requests until a limit is reached, and holds the rest.
+    ///
+    /// - Parameter isScheduled: True if the `TurnScheduler` has already given this connection its turn.
+    private func take(_ frames: [SharedBytes], isScheduled: Bool = false) {
+        let began = connection.loop.clock
+        if !isScheduled, server.turns.isSliceOver(at: began), !isPrompt(frames) {
+            server.metrics.limitReached(.turnTime)
+            held += frames
+            return regulate()
+        }
         for (index, frame) in frames.enumerated() where !isClosed {
-            guard held.isEmpty, mayBegin,
-                index == 0 || connection.loop.clock - began < Self.turnMax
-            else {
+            guard held.isEmpty, mayBegin, index == 0 || !isExpensive else {
                 held += frames[index...]
                 break
             }
             isBeginningLast = index == frames.count - 1
             begin(frame)
+            isExpensive =
+                connection.loop.clock.nanoseconds - began.nanoseconds >= Self.turnNanoseconds
         }
         regulate()
+    }
+
+    /// Whether `frames` may start although the loop's time slice is used up.
+    private func isPrompt(_ frames: [SharedBytes]) -> Bool {
+        guard !isExpensive else { return false }
+        return isNodes == true
+            || frames.allSatisfy { frame in
+                guard (2...Self.promptFrameMax).contains(frame.count) else { return false }
+                let api = ApiKey(rawValue: frame.integer(at: 0))
+                return Self.latencySensitive.contains(api)
+                    || server.listener.kind == .controller && !api.canWaitForResponseMemory
+            }
     }
 
     /// Whether another request may begin, as far as this connection's own are concerned.
     private var mayBegin: Bool {
         slots.count < Self.inFlightMax && inFlightBytes < Self.inFlightBytesMax
             && connection.unsentByteCount + waitingBytes < Self.unsentMax
-            && connection.loop.now >= mutedUntil
+            && connection.loop.now >= mutedUntil && hasResponseMemory
+    }
+
+    /// Whether the memory for responses allows another request. A connection with few requests in flight and no
+    /// unread responses always proceeds.
+    private var hasResponseMemory: Bool {
+        if chargedBytes > 0 { return chargedBytes < Self.unsentMax && !server.responses.isFull }
+        return slots.count < ResponseMemory.inFlightWhenFullMax || isNodes == true
+            || !server.responses.isFull
     }
 
     /// Begins what has been read, in a turn of its own.
     private func goOnSoon() {
         guard !isGoingOn else { return }
         isGoingOn = true
-        let bound = LoopBound(self, on: connection.loop)
-        bound.post { $0.goOn() }
+        server.turns.enqueue(isExpensive: isExpensive) { [weak self] in self?.goOn() }
     }
 
     private func goOn() {
@@ -135,7 +178,7 @@ final class ClientConnection: ConnectionHandler {
         guard !isClosed else { return }
         let frames = held
         held = []
-        take(frames)
+        take(frames, isScheduled: true)
     }
 
     /// Has the connection live on the loop of `shard`, where its one request is begun anew. False if it has others.
@@ -150,6 +193,7 @@ final class ClientConnection: ConnectionHandler {
         isClosed = true
         slots = []
         parkedFetches = []
+        releaseResponseMemory()
         server.connections.connectionClosed()
         return true
     }
@@ -159,9 +203,14 @@ final class ClientConnection: ConnectionHandler {
         let slot = firstSlot + UInt64(slots.count)
         slots.append(nil)
         inFlightBytes += frame.count
+        dispatch(frame, slot: slot, reservation: nil)
+    }
+
+    /// Passes the request in `slot` to its handler. `reservation` is memory that the request has waited for.
+    func dispatch(_ frame: SharedBytes, slot: UInt64, reservation: ResponseReservation?) {
         let origin = Exchange.Origin.connection(LoopBound(self, on: connection.loop), slot: slot)
         do throws(RequestError) {
-            try server.begin(frame, from: self, origin: origin)
+            try server.begin(frame, from: self, origin: origin, reservation: reservation)
         } catch {
             server.refused(error, peer: peer)
             close()
@@ -189,7 +238,7 @@ final class ClientConnection: ConnectionHandler {
         let index = Int(slot - firstSlot)
         precondition(slots[index] == nil, "a request is answered once")
         slots[index] = answer
-        inFlightBytes -= exchange.frame.count
+        inFlightBytes -= exchange.frame.count + exchange.entryBytes
         if index == 0 { sendReady() } else { waitingBytes += answer.byteCount }
         regulate()
     }
@@ -210,9 +259,12 @@ final class ClientConnection: ConnectionHandler {
     private func sendReady() {
         var pieces: [OutgoingPiece] = []
         var sent = 0
+        var memory = 0
         while sent < slots.count, let answer = slots[sent] {
             // The first has not waited.
-            if sent > 0 { waitingBytes -= answer.byteCount }
+            let size = answer.byteCount
+            if sent > 0 { waitingBytes -= size }
+            memory += size
             sent += 1
             switch answer {
             case .pieces(let more): if pieces.isEmpty { pieces = more } else { pieces += more }
@@ -225,10 +277,17 @@ final class ClientConnection: ConnectionHandler {
         }
         slots.removeFirst(sent)
         firstSlot += UInt64(sent)
-        if !pieces.isEmpty { connection.send(pieces) }
+        guard !pieces.isEmpty else { return }
+        let unsent = connection.unsentByteCount
+        unread.update(unsent: unsent)
+        connection.send(pieces)
+        unread.add(bytes: connection.unsentByteCount - unsent, memory: memory)
     }
 
     func regulate() {
+        if chargedBytes > 0 || unread.memory + waitingBytes >= ResponseBudget.smallMax {
+            updateResponseCharge()
+        }
         let mayBegin = mayBegin
         if mayBegin, !held.isEmpty { goOnSoon() }
         let shouldRead =
@@ -288,6 +347,7 @@ final class ClientConnection: ConnectionHandler {
         isClosed = true
         slots = []
         held = []
+        releaseResponseMemory()
         arrivalEnded()
         makeWay()
         parkedFetches = []
@@ -319,7 +379,7 @@ enum Answer: Sendable {
     /// Bytes of memory that it holds.
     var byteCount: Int {
         guard case .pieces(let pieces) = self else { return 0 }
-        return pieces.reduce(0) { if case .bytes(let bytes) = $1 { $0 + bytes.count } else { $0 } }
+        return UnreadResponses.memory(of: pieces)
     }
 }
 

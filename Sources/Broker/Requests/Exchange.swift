@@ -1,6 +1,7 @@
 public import Bytes
 public import Model
 public import Ports
+internal import Synchronization
 public import Wire
 
 /// One request and the way its answer goes. May be answered from any loop, once.
@@ -34,13 +35,22 @@ public final class Exchange: Sendable {
     /// What access rules change of the answer, and the exchange whose answer it is.
     private let amendment: (by: any AnyAmendment, of: Exchange)?
 
+    /// The budget that a large response reserves its memory from.
+    private let responses: ResponseBudget?
+    /// The memory that this request has already waited for.
+    private let reservation: ResponseReservation?
+    private let chargedEntryBytes = Atomic<Int>(0)
+
     /// `redirected`: how a forwarded request is told that this controller is not the active one.
     init(
         header: RequestHeader, body: SharedBytes, frame: SharedBytes, listener: ListenerContext,
         peer: String, principal: String = AccessRule.anonymous, isByToken: Bool = false,
         receivedAt: Instant, origin: Origin,
-        redirected: (@Sendable () -> Void)? = nil, budget: RequestBudget? = nil
+        redirected: (@Sendable () -> Void)? = nil, budget: RequestBudget? = nil,
+        responses: ResponseBudget? = nil, reservation: ResponseReservation? = nil
     ) {
+        self.responses = responses
+        self.reservation = reservation
         self.principal = principal
         self.isByToken = isByToken
         amendment = nil
@@ -69,10 +79,24 @@ public final class Exchange: Sendable {
         origin = whole.origin
         redirected = whole.redirected
         budget = nil
+        responses = whole.responses
+        reservation = whole.reservation
         self.amendment = (by: amendment, of: whole)
     }
 
-    deinit { budget?.give(frame.count) }
+    deinit { budget?.give(frame.count + entryBytes) }
+
+    /// The memory that is charged for the decoded entries of the request, in addition to its frame.
+    var entryBytes: Int { amendment?.of.entryBytes ?? chargedEntryBytes.load(ordering: .relaxed) }
+
+    /// Raises `entryBytes` to at least `count` and returns the increase. Called on the connection's loop.
+    func raiseEntryBytes(to count: Int) -> Int {
+        if let amendment { return amendment.of.raiseEntryBytes(to: count) }
+        let added = max(count - entryBytes, 0)
+        chargedEntryBytes.add(added, ordering: .relaxed)
+        budget?.take(added)
+        return added
+    }
 
     /// The client's address as bytes, as Envelope carries it; empty if it is not an IP address.
     var peerAddress: SharedBytes { PeerAddress.bytes(of: peer) }
@@ -84,14 +108,59 @@ public final class Exchange: Sendable {
     public func respond(_ response: some ResponseMessage, version: Int16? = nil) {
         let response = amendment?.by.amend(response) ?? response
         do throws(EncodeError) {
-            let frame = try encodeResponse(
-                response, version: version ?? header.requestApiVersion,
-                correlationID: header.correlationID)
-            respond(pieces: [.bytes(frame)])
+            let version = version ?? header.requestApiVersion
+            switch try encodeOrMeasureResponse(
+                response, version: version, correlationID: header.correlationID,
+                retainedMax: ResponseBudget.smallMax, sizeMax: responses?.responseMax ?? .max)
+            {
+            case .frame(let frame): respond(pieces: [.bytes(frame)])
+            case .measured(let size): try respond(response, version: version, ofSize: size)
+            case .tooLarge: rejectOversizedResponse()
+            }
         } catch {
             // A defect of the handler; the client must not wait for an answer that cannot be.
             assertionFailure("\(header.apiKey) v\(header.requestApiVersion): \(error)")
             deliver(.close)
+        }
+    }
+
+    /// Reserves memory for a large response and then encodes it.
+    private func respond(
+        _ response: some ResponseMessage, version: Int16, ofSize size: Int
+    ) throws(EncodeError) {
+        func encoded() throws(EncodeError) -> Answer {
+            let frame = try encodeResponse(
+                response, version: version, correlationID: header.correlationID, capacity: size)
+            return .pieces([.bytes(frame)])
+        }
+        let canWait = header.apiKey.canWaitForResponseMemory
+        // Quorum and controller traffic never depends on the budget.
+        guard case .connection(let connection, let slot) = origin, let responses,
+            canWait || listener.kind == .broker
+        else { return deliver(try encoded()) }
+        guard let reserved = reservation ?? responses.reserve(size, canWait: canWait) else {
+            return connection.run { connection in
+                guard canWait else { return connection.closeForLackOfMemory() }
+                connection.waitForResponseMemory(size, for: self, slot: slot)
+            }
+        }
+        let answer = try encoded()
+        connection.run { connection in
+            // The connection takes the charge over.
+            withExtendedLifetime(reserved) { connection.answer(answer, to: self, slot: slot) }
+        }
+    }
+
+    private func rejectOversizedResponse() {
+        guard case .connection(let connection, let slot) = origin,
+            let limit = responses?.responseMax
+        else { return deliver(.close) }
+        connection.run { connection in
+            connection.report(
+                .responseSize,
+                "The \(self.header.apiKey) response would exceed \(limit) bytes. "
+                    + "Request fewer resources at once, or raise socket.request.max.bytes.")
+            connection.answer(.close, to: self, slot: slot)
         }
     }
 

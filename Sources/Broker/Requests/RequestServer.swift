@@ -26,6 +26,8 @@ final class RequestServer {
     let budget: RequestBudget?
     /// The same for what has not come whole.
     let arrivals: RequestBudget?
+    let responses: ResponseBudget
+    let turns: TurnScheduler
 
     init(listener: ListenerContext, shard: Shard, table: APITable) {
         self.listener = listener
@@ -35,11 +37,16 @@ final class RequestServer {
         connections = metrics.listener(listener.name)
         budget = listener.kind == .broker ? shard.node.requestBudget : nil
         arrivals = listener.kind == .broker ? shard.node.arrivalBudget : nil
+        responses =
+            listener.kind == .broker
+            ? shard.node.responseBudget : shard.node.controllerResponseBudget
+        turns = shard.turns
     }
 
     /// Begins the request in `frame`. Throws what must close the connection.
     func begin(
-        _ frame: SharedBytes, from connection: ClientConnection, origin: Exchange.Origin
+        _ frame: SharedBytes, from connection: ClientConnection, origin: Exchange.Origin,
+        reservation: ResponseReservation? = nil
     ) throws(RequestError) {
         let header: RequestHeader
         let body: SharedBytes
@@ -55,7 +62,7 @@ final class RequestServer {
                 header: header, body: body, frame: frame, listener: listener,
                 peer: connection.peer, principal: try connection.principal(),
                 isByToken: connection.identity.isByToken, receivedAt: shard.loop.now,
-                origin: origin, budget: budget),
+                origin: origin, budget: budget, responses: responses, reservation: reservation),
             connection: connection)
     }
 
@@ -90,6 +97,7 @@ final class RequestServer {
 
     func refused(_ error: RequestError, peer: String) {
         connections.requestRefused()
+        if case .malformedBody(_, .tooManyElements) = error { metrics.limitReached(.entries) }
         shard.node.log.write(
             .warn, "requestRefused", peer: PeerAddress.host(of: peer),
             ["peer": peer, "listener": listener.name, "cause": error.explanation])
@@ -157,8 +165,14 @@ struct RequestScope {
         _ type: Request.Type = Request.self
     ) throws(DecodeError) -> Request {
         if let limitedRequest, let limited = limitedRequest as? Request { return limited }
-        var reader = ByteReader(exchange.body)
-        let request = try Request(from: &reader, version: exchange.version)
+        // Each entry takes at least one byte, so a small body cannot reach a limit on entries.
+        guard exchange.body.count > RequestEntries.comparedMax else {
+            var reader = ByteReader(exchange.body)
+            return try Request(from: &reader, version: exchange.version)
+        }
+        let (request, entries): (Request, Int) = try RequestEntries.decode(
+            exchange.body, version: exchange.version)
+        charge(entries: entries)
         return request
     }
 }
@@ -186,6 +200,9 @@ extension RequestError {
     var explanation: String {
         switch self {
         case .malformedHeader(let error): "malformed request header: \(error)"
+        case .malformedBody(let api, .tooManyElements):
+            "The \(api) request has more than \(RequestEntries.limit(of: api)) entries, or too many "
+                + "entries for the length of its names. Split it into smaller requests."
         case .malformedBody(let api, let error): "malformed \(api) request: \(error)"
         case .namelessSubject(let subject):
             "ssl.principal.mapping.rules has no name for the certificate of \(subject)"

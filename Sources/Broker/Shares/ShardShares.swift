@@ -26,6 +26,7 @@ final class ShardShares {
 
     /// Gives a member what is free of partitions, in their order, up to the limits of `ask`.
     func give(_ parts: [SharePart], _ ask: ShareAsk) -> [(Int, ShareAnswer)] {
+        shard.resetCopyAllowance()
         var ask = ask
         return parts.map { part in
             guard let partition = shard.partitions[part.key] else {

@@ -226,7 +226,14 @@ extension Partition {
             guard shard.descriptors.mayOpenFiles() else { return nil }
             do throws(LogError) {
                 let time = shard.loop.wallTime + (.zero - length)
-                let found = try log.lookUp(time)?.offset
+                // Starting at the beginning of a large batch delivers some older records but skips none.
+                let found: Offset? =
+                    switch try log.search(
+                        time, from: .zero, decompressedMax: LargeBatches.unpackedMin)
+                    {
+                    case .finished(let record): record?.offset
+                    case .largeBatch(let batch): batch.firstOffset
+                    }
                 if let found, found < highWatermark { return found }
                 return self.beginning(.latest)
             } catch {

@@ -1,0 +1,45 @@
+internal import Metadata
+internal import Model
+internal import WireMessages
+
+/// The configurations that one DescribeConfigs request has resolved so far.
+///
+/// A resource of a few bytes has a result of many kilobytes. Repeated resources, and all topics or groups without
+/// overrides, therefore share one result, which is computed once and stored once.
+struct ConfigCache {
+    typealias Config = DescribeConfigsResponse.DescribeConfigsResourceResult
+
+    private struct Key: Hashable {
+        let type: Int8
+        /// Nil for a resource without overrides.
+        let resource: ConfigResource?
+    }
+
+    private struct Entry {
+        let configs: [Config]
+        /// The position of each configuration by name. Built when a resource first selects keys.
+        var positions: [String: Int]?
+    }
+
+    private var entries: [Key: Entry] = [:]
+
+    /// Returns the configurations that `resource` selects. `resolve` returns all configurations of the resource.
+    mutating func configs(
+        of resource: DescribeConfigsRequest.DescribeConfigsResource, in image: MetadataImage,
+        resolve: () -> [Config]
+    ) -> [Config] {
+        let kind = ConfigResourceKind(rawValue: resource.resourceType)
+        let own = ConfigResource(kind, resource.resourceName)
+        let isDistinct = kind == .broker || !image.config(of: own).isEmpty
+        let key = Key(type: resource.resourceType, resource: isDistinct ? own : nil)
+        var entry = entries[key] ?? Entry(configs: resolve())
+        defer { entries[key] = entry }
+        // As in Kafka, an empty list of keys selects all configurations.
+        guard let names = resource.configurationKeys, !names.isEmpty else { return entry.configs }
+        let positions =
+            entry.positions
+            ?? Dictionary(entry.configs.enumerated().map { ($1.name, $0) }) { first, _ in first }
+        entry.positions = positions
+        return Set(names.compactMap { positions[$0] }).sorted().map { entry.configs[$0] }
+    }
+}
