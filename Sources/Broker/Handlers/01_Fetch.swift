@@ -36,7 +36,7 @@ enum FetchHandler {
             reader: reader,
             isByNode: reader.isFollower || request.replicaState.replicaEpoch >= 0,
             minBytes: min(Int(request.minBytes), maxBytes), maxBytes: maxBytes,
-            deadline: shard.loop.now + .milliseconds(max(Int64(request.maxWaitMs), 0)))
+            deadline: shard.loop.now + .milliseconds(waitMs(of: request, shard)))
         let (exchange, connection) = (scope.exchange, scope.connection)
         if let sessionOwner, sessionOwner != shard.index {
             let forwarded = ForwardedFetch(
@@ -51,6 +51,17 @@ enum FetchHandler {
         {
             connection?.park(operation)
         }
+    }
+
+    /// The longest wait of a fetch while more than half of the `RequestBudget` is used. A waiting fetch holds its
+    /// share of that budget, so long waits could otherwise stop the node from reading requests.
+    static let pressedWaitMs: Int64 = 500
+
+    private static func waitMs(of request: FetchRequest, _ shard: Shard) -> Int64 {
+        let wanted = max(Int64(request.maxWaitMs), 0)
+        guard wanted > pressedWaitMs else { return wanted }
+        let budget = shard.node.requestBudget
+        return budget.used > budget.limit / 2 ? pressedWaitMs : wanted
     }
 
     /// Serves a request on the loop that holds its session, and returns the operation if it has to wait.
@@ -76,6 +87,7 @@ enum FetchHandler {
         }
         let isFollower = terms.reader.isFollower
         let access = scope.access
+        scope.charge(entries: use.targets.count)
         let operation = FetchOperation(home: shard, terms: terms) {
             plan(use, shard, access, terms)
         } finish: { answers in
@@ -99,8 +111,7 @@ enum FetchHandler {
             if topic?.reference != target.key.topic {
                 let found = shard.topic(target.key.topic)
                 let isAllowed =
-                    found.map { access?.mayFetch($0.name, isByNode: terms.isByNode) ?? true }
-                    ?? true
+                    access?.mayFetch(target.key.topic, found, isByNode: terms.isByNode) ?? true
                 topic = (target.key.topic, found?.id, isAllowed)
             }
             if topic?.isAllowed == false {
@@ -156,8 +167,15 @@ enum FetchHandler {
 }
 
 extension Access {
-    fileprivate func mayFetch(_ topic: String, isByNode: Bool) -> Bool {
-        isByNode ? may(.clusterAction) : may(.read, .topic, topic)
+    /// A topic that is named is authorized whether or not it exists, so that the error does not reveal its existence.
+    fileprivate func mayFetch(
+        _ reference: TopicReference, _ topic: TopicImage?, isByNode: Bool
+    ) -> Bool {
+        guard !isByNode else { return may(.clusterAction) }
+        switch reference {
+        case .name(let name): return may(.read, .topic, name)
+        case .id: return topic.map { may(.read, .topic, $0.name) } ?? true
+        }
     }
 }
 

@@ -13,29 +13,38 @@ enum MetadataHandler {
         let request: MetadataRequest = try scope.request()
         let exchange = scope.exchange
         let shard = scope.shard
-        let missing = topicsToCreate(request, exchange.version, shard)
+        let access = scope.access
+        let (missing, denied) = topicsToCreate(request, exchange.version, shard, access)
         if !missing.isEmpty { shard.cluster?.run { $0.topicCreation.autoCreate(missing) } }
-        exchange.respond(response(request, exchange, shard))
+        exchange.respond(response(request, exchange, shard, access, denied))
     }
 
+    /// Returns the missing topics to create, and the errors of those that the client may not create.
     private static func topicsToCreate(
-        _ request: MetadataRequest, _ version: Int16, _ shard: Shard
-    ) -> [String] {
+        _ request: MetadataRequest, _ version: Int16, _ shard: Shard, _ access: Access?
+    ) -> (names: [String], denied: [String: ErrorCode]) {
         // Before v4 a request could not forbid it.
-        guard version < 4 || request.allowAutoTopicCreation else { return [] }
-        guard shard.brokerSettings.flag("auto.create.topics.enable") else { return [] }
+        guard version < 4 || request.allowAutoTopicCreation else { return ([], [:]) }
+        guard shard.brokerSettings.flag("auto.create.topics.enable") else { return ([], [:]) }
         var names: [String] = []
+        var denied: [String: ErrorCode] = [:]
+        var seen: Set<String> = []
         for topic in request.topics ?? [] {
             guard let name = topic.name, !name.isEmpty, shard.image.topicID(named: name) == nil,
-                TopicName.fault(in: name) == nil, !names.contains(name)
+                seen.insert(name).inserted, access.canSee(.topic, name)
             else { continue }
-            names.append(name)
+            if let access, !access.isAllowed(.create), !access.may(.create, .topic, name) {
+                denied[name] = .topicAuthorizationFailed
+            } else if TopicName.fault(in: name) == nil {
+                names.append(name)
+            }
         }
-        return names
+        return (names, denied)
     }
 
     private static func response(
-        _ request: MetadataRequest, _ exchange: Exchange, _ shard: Shard
+        _ request: MetadataRequest, _ exchange: Exchange, _ shard: Shard, _ access: Access?,
+        _ failures: [String: ErrorCode]
     ) -> MetadataResponse {
         let listener = exchange.listener.name
         var response = MetadataResponse()
@@ -51,18 +60,20 @@ enum MetadataHandler {
             response.brokers.append(shown)
         }
         if request.includeClusterAuthorizedOperations, (8...10).contains(exchange.version) {
-            response.clusterAuthorizedOperations = AuthorizedOperations.cluster
+            response.clusterAuthorizedOperations = access.clusterOperations
         }
         let view = TopicView(
             shard: shard, listener: listener, version: exchange.version,
-            showsOperations: request.includeTopicAuthorizedOperations)
+            showsOperations: request.includeTopicAuthorizedOperations, access: access)
         if let asked = request.topics, exchange.version >= 1 || !asked.isEmpty {
             var seen: Set<TopicWish> = []
             for topic in asked where seen.insert(TopicWish(topic)).inserted {
-                response.topics.append(view.topic(topic))
+                response.topics.append(view.topic(topic, failures))
             }
         } else {
-            shard.image.forEachTopic { response.topics.append(view.topic($0)) }
+            shard.image.forEachTopic {
+                if access.canSee(.topic, $0.name) { response.topics.append(view.topic($0)) }
+            }
         }
         return response
     }
@@ -70,12 +81,13 @@ enum MetadataHandler {
 
 /// A topic as it is asked for; asked for twice it is answered once.
 private struct TopicWish: Hashable {
-    let name: String?
+    let name: String
     let id: UUID
 
+    /// The id of an entry that has a name is ignored, so varying it must not make the entry distinct.
     init(_ topic: MetadataRequest.MetadataRequestTopic) {
-        name = topic.name
-        id = topic.topicID
+        name = topic.name ?? ""
+        id = name.isEmpty ? topic.topicID : .zero
     }
 }
 
@@ -85,26 +97,33 @@ private struct TopicView {
     let listener: String
     let version: Int16
     let showsOperations: Bool
+    let access: Access?
 
     func topic(
-        _ asked: MetadataRequest.MetadataRequestTopic
+        _ asked: MetadataRequest.MetadataRequestTopic, _ failures: [String: ErrorCode]
     ) -> MetadataResponse.MetadataResponseTopic {
         let name = asked.name ?? ""
         if name.isEmpty, !asked.topicID.isZero {
-            if let found = shard.image.topic(TopicID(asked.topicID)) { return topic(found) }
+            let found = shard.image.topic(TopicID(asked.topicID))
+            if let found, access.mayDescribe(topic: found.name) { return topic(found) }
             var missing = MetadataResponse.MetadataResponseTopic()
             missing.name = version >= 12 ? nil : ""
             missing.topicID = asked.topicID
-            missing.errorCode = .unknownTopicId
+            missing.errorCode = found == nil ? .unknownTopicId : .topicAuthorizationFailed
             return missing
+        }
+        guard access.mayDescribe(topic: name) else {
+            return .init(errorCode: .topicAuthorizationFailed, name: name)
         }
         if let found = shard.image.topic(named: name) { return topic(found) }
         var missing = MetadataResponse.MetadataResponseTopic()
         missing.name = name
         missing.errorCode =
-            TopicName.fault(in: name) == nil ? .unknownTopicOrPartition : .invalidTopicException
+            failures[name]
+            ?? (TopicName.fault(in: name) == nil
+                ? .unknownTopicOrPartition : .invalidTopicException)
+        if showsOperations { missing.topicAuthorizedOperations = access.operations(onTopic: name) }
         missing.isInternal = InternalTopics.contains(name)
-        if showsOperations { missing.topicAuthorizedOperations = AuthorizedOperations.topic }
         return missing
     }
 
@@ -117,7 +136,9 @@ private struct TopicView {
         topic.forEachPartition { number, partition in
             shown.partitions.append(self.partition(number, partition))
         }
-        if showsOperations { shown.topicAuthorizedOperations = AuthorizedOperations.topic }
+        if showsOperations {
+            shown.topicAuthorizedOperations = access.operations(onTopic: topic.name)
+        }
         return shown
     }
 

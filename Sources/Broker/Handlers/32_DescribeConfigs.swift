@@ -47,22 +47,22 @@ enum DescribeConfigsHandler {
         to request: DescribeConfigsRequest, _ view: View
     ) -> DescribeConfigsResponse {
         var response = DescribeConfigsResponse()
-        response.results = request.resources.map { result($0, request, view) }
+        var cache = ConfigCache()
+        response.results = request.resources.map { result($0, request, view, &cache) }
         return response
     }
 
     private static func result(
         _ resource: DescribeConfigsRequest.DescribeConfigsResource,
-        _ request: DescribeConfigsRequest, _ view: View
+        _ request: DescribeConfigsRequest, _ view: View, _ cache: inout ConfigCache
     ) -> DescribeConfigsResponse.DescribeConfigsResult {
         var result = DescribeConfigsResponse.DescribeConfigsResult()
         result.resourceType = resource.resourceType
         result.resourceName = resource.resourceName
         result.errorMessage = nil
-        let entries: [DescribedSetting]
-        // An empty list of keys requests all of them, like a null list.
-        let wanted = resource.configurationKeys.flatMap { $0.isEmpty ? nil : Set($0) }
-        switch ConfigResourceKind(rawValue: resource.resourceType) {
+        let entries: () -> [DescribedSetting]
+        let kind = ConfigResourceKind(rawValue: resource.resourceType)
+        switch kind {
         case .topic:
             guard TopicName.fault(in: resource.resourceName) == nil else {
                 result.errorCode = .invalidTopicException
@@ -72,13 +72,15 @@ enum DescribeConfigsHandler {
                 result.errorCode = .unknownTopicOrPartition
                 return result
             }
-            entries = view.settings.topicEntries(view.overrides(.topic, resource.resourceName))
+            entries = { view.settings.topicEntries(view.overrides(.topic, resource.resourceName)) }
         case .broker where resource.resourceName.isEmpty:
-            entries = view.settings.clusterDefaultEntries
-        case .broker where view.isOwn(resource.resourceName): entries = view.settings.brokerEntries
+            entries = { view.settings.clusterDefaultEntries }
+        case .broker where view.isOwn(resource.resourceName):
+            entries = { view.settings.brokerEntries }
         case .brokerLogger where view.isOwn(resource.resourceName):
-            result.configs = LoggerLevels.described(view.logging)
-                .filter { wanted?.contains($0.name) ?? true }
+            result.configs = cache.configs(of: resource, in: view.image) {
+                LoggerLevels.described(view.logging)
+            }
             return result
         case .broker, .brokerLogger:
             result.errorCode = .invalidRequest
@@ -92,24 +94,25 @@ enum DescribeConfigsHandler {
                 result.errorMessage = "Group name must not be empty"
                 return result
             }
-            entries = view.settings.groupEntries(view.overrides(.group, resource.resourceName))
+            entries = { view.settings.groupEntries(view.overrides(.group, resource.resourceName)) }
         case .clientMetrics where resource.resourceName.isEmpty:
             result.errorCode = .invalidRequest
             result.errorMessage = "Client metrics subscription name must not be empty"
             return result
         case .clientMetrics:
-            entries = DescribedSetting.clientMetrics(
-                view.overrides(.clientMetrics, resource.resourceName))
+            entries = {
+                DescribedSetting.clientMetrics(view.overrides(.clientMetrics, resource.resourceName))
+            }
         default:
             result.errorCode = .invalidRequest
             result.errorMessage = "resource type \(resource.resourceType) is not served"
             return result
         }
-        result.configs =
-            entries
-            .filter { wanted?.contains($0.name) ?? true }
-            .filter { $0.setting?.isInternal != true || $0.source != .standard }
-            .map { .init($0, request) }
+        result.configs = cache.configs(of: resource, in: view.image) {
+            entries()
+                .filter { $0.setting?.isInternal != true || $0.source != .standard }
+                .map { .init($0, request) }
+        }
         return result
     }
 }
