@@ -144,7 +144,14 @@ extension Controller {
         if entry.operation == .subtract {
             return old.filter { !told.contains($0) }.joined(separator: ",")
         }
-        return (old + told.filter { !old.contains($0) }).joined(separator: ",")
+        let appended = (old + told.filter { !old.contains($0) }).joined(separator: ",")
+        guard appended.utf8.count <= Int16.max else {
+            throw ControllerError(
+                .invalidConfig,
+                "Can't APPEND to key \(entry.name) because its value would exceed \(Int16.max) bytes."
+            )
+        }
+        return appended
     }
 
     private func setting(_ name: String, of resource: ConfigResource) -> Setting? {

@@ -83,9 +83,12 @@ public struct LeaveRequest: Equatable, Sendable {
     public let instanceID: String?
     public let reason: String?
 
+    /// Longer reasons are truncated, as Kafka's clients do (KIP-800). The reason is logged and kept in the history.
+    public static let reasonBytesMax = 255
+
     public init(memberID: String, instanceID: String?, reason: String?) {
         self.memberID = memberID
         self.instanceID = instanceID
-        self.reason = reason
+        self.reason = reason?.truncated(toBytes: Self.reasonBytesMax)
     }
 }

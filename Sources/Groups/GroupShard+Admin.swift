@@ -28,7 +28,7 @@ extension GroupShard {
             var records = shard.offsets.tombstones(of: group)
             if let found = shard.classic[group] { records.append(found.tombstone) }
             records += shard.consumers.tombstones(of: group) + shard.streams.tombstones(of: group)
-            let last = records.suffix(Self.batchMax)
+            let last = records.suffix(Self.recordsPerBatch(of: group))
             shard.write(Array(records.dropLast(last.count)), &turn)
             turn.write(Array(last), then: .reply(ticket, .error(.none)))
         }

@@ -219,13 +219,23 @@ extension GroupShard {
 
     /// Records of one batch of the log.
     static let batchMax = 1_000
+    /// The size that a batch of small records stays below: half of the default `max.message.bytes`.
+    private static let batchBytes = 512 << 10
+    /// An upper bound of an offset's tombstone without its group id: a topic name, a partition and the framing.
+    private static let recordOverhead = 300
+
+    /// The number of a group's records in one batch. Each key repeats the group id, which may take 32 KB.
+    static func recordsPerBatch(of group: String) -> Int {
+        max(1, min(batchMax, batchBytes / (group.utf8.count + recordOverhead)))
+    }
 
     /// Writes records that nobody waits for.
     func write(_ records: [GroupRecord], _ turn: inout Turn) {
         var rest = records[...]
-        while !rest.isEmpty {
-            turn.write(Array(rest.prefix(Self.batchMax)))
-            rest = rest.dropFirst(Self.batchMax)
+        while let first = rest.first {
+            let count = Self.recordsPerBatch(of: first.groupID)
+            turn.write(Array(rest.prefix(count)))
+            rest = rest.dropFirst(count)
         }
     }
 }

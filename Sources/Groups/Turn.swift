@@ -47,8 +47,11 @@ struct Turn {
     mutating func wake(_ subject: GroupTimer, at due: Instant) { timers.append((due, subject)) }
 
     /// A member id that nobody has: what it begins with is for people to read.
+    ///
+    /// The prefix is truncated if necessary, so that the id fits in a protocol string.
     mutating func memberID(after prefix: String) -> String {
-        prefix + "-" + UUID.random { random.next() }.hexText
+        let suffix = "-" + UUID.random { random.next() }.hexText
+        return prefix.truncated(toBytes: Int(Int16.max) - suffix.utf8.count) + suffix
     }
 }
 

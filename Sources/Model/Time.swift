@@ -69,7 +69,9 @@ extension Duration {
 
     /// The pause after `failures` more failed attempts than the first: each doubles it, up to `most`.
     public func doubled(_ failures: Int, upTo most: Duration) -> Duration {
-        min(self * (1 << min(failures, 20)), most)
+        let factor = 1 << min(failures, 20)
+        // The comparison comes first, because the product of a large configured backoff can overflow.
+        return self > most / factor ? most : self * factor
     }
 
     @inlinable public static func minutes(_ count: Int64) -> Duration { .seconds(count * 60) }

@@ -113,7 +113,9 @@ public struct LeaderReplica: Sendable {
             return .staleBroker
         }
         // A fetch beyond our end is a follower with another history: it must not count as progress.
-        guard offset <= logEnd else { return .recorded(highWatermarkMoved: false, change: nil) }
+        guard offset >= .zero, offset <= logEnd else {
+            return .recorded(highWatermarkMoved: false, change: nil)
+        }
         followers[index].fetched(
             from: offset, leaderEnd: logEnd, brokerEpoch: brokerEpoch, now: now)
         let change = isEligible ? expansion(for: followers[index]) : nil

@@ -12,6 +12,8 @@ public struct TransactionShard: Sendable {
     static let idsMax = 1_000_000
     /// Ids that one write forgets.
     static let forgottenMax = 1_000
+    /// Bytes of the ids that one write expires: half of the default `max.message.bytes`. One id may take 32 KB.
+    static let expiredBytesMax = 512 << 10
     /// Pause before an end that could not be written is written again.
     static let retryAfter = Duration.milliseconds(100)
 
@@ -189,9 +191,14 @@ public struct TransactionShard: Sendable {
             transaction.isSettled && time - transaction.updatedAt >= settings.idExpiration
         }
         if idle.isEmpty { idle = transactions.filter { isIdle($0.value) }.keys.sorted(by: >) }
-        let next = Array(idle.suffix(Self.forgottenMax))
-        idle.removeLast(next.count)
-        let changes = next.reversed().filter { transactions[$0].map(isIdle) ?? false }.map {
+        var next: [String] = []
+        var bytes = 0
+        while next.count < Self.forgottenMax, bytes < Self.expiredBytesMax, let id = idle.popLast()
+        {
+            next.append(id)
+            bytes += id.utf8.count
+        }
+        let changes = next.filter { transactions[$0].map(isIdle) ?? false }.map {
             TransactionChange(id: $0, after: nil, recordVersion: settings.recordVersion)
         }
         return changes.isEmpty ? [] : [.write(changes, answer: nil)]

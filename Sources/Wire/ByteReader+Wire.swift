@@ -38,10 +38,17 @@ extension ByteReader {
 
     /// A string, or nil for null. Bytes that are no UTF-8 become U+FFFD, as in Kafka: a node must
     /// not refuse what its neighbours take.
+    ///
+    /// The length limit also applies after that replacement, so every decoded string can be encoded again.
     public mutating func nullableString(flexible: Bool) throws(DecodeError) -> String? {
         guard let length = try stringLength(flexible: flexible) else { return nil }
         guard length <= Self.stringBytesMax else { throw .invalidLength(length) }
-        return try repairedString(length)
+        let text = try repairedString(length)
+        // U+FFFD takes three bytes and replaces at least one.
+        if length > Self.stringBytesMax / 3, text.utf8.count > Self.stringBytesMax {
+            throw .invalidLength(text.utf8.count)
+        }
+        return text
     }
 
     /// A string that may not be null.

@@ -10,11 +10,20 @@ extension ByteWriter {
     }
 
     /// A string. Kafka takes none of more than 32,767 bytes, even where the length could say more.
+    ///
+    /// A longer error message is truncated instead. It may quote a name of maximum length, and the client still
+    /// needs the error code.
     public mutating func string(
         _ value: String, _ field: String, flexible: Bool
     ) throws(EncodeError) {
         let length = value.utf8.count
-        guard length <= ByteReader.stringBytesMax else { throw .stringTooLong(field, length) }
+        guard length <= ByteReader.stringBytesMax else {
+            guard field.hasSuffix("ErrorMessage") || field.hasSuffix("StatusDetail") else {
+                throw .stringTooLong(field, length)
+            }
+            return try string(
+                value.truncated(toBytes: ByteReader.stringBytesMax), field, flexible: flexible)
+        }
         if flexible { unsignedVarint(UInt32(length + 1)) } else { int16(Int16(length)) }
         utf8(value)
     }

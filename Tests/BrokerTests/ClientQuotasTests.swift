@@ -30,6 +30,12 @@ struct ClientQuotasTests {
         #expect(take(10_001, at: 3_600_000) == .milliseconds(1))
     }
 
+    @Test(arguments: [1e-16, 1e-300, Double.leastNonzeroMagnitude])
+    func `limits the throttle time of a tiny rate to what a response can carry`(rate: Double) {
+        let throttle = quotas.take(1, of: key("a"), rate: rate, seconds: 10, at: at(0))
+        #expect(throttle == .milliseconds(Int32.max))
+    }
+
     @Test func `counts connections one by one`() {
         let address = ClientQuotas.Key(limit: .connectionCreationRate, address: "10.0.0.1")
         func mayConnect(_ time: Int64) -> Bool {

@@ -75,7 +75,7 @@ struct FetchResponseRendererTests {
     @Test(arguments: Int16(4)...18)
     func `is what the generated message would be`(version: Int16) throws {
         let reference: TopicReference = version >= 13 ? .id(topicID) : .name("orders")
-        let pieces = FetchResponseRenderer.render(
+        let pieces = try FetchResponseRenderer.render(
             version: version, correlationID: 77, error: .none, sessionID: 42,
             topics: [
                 .init(

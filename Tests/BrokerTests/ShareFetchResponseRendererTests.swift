@@ -57,7 +57,7 @@ struct ShareFetchResponseRendererTests {
 
     @Test(arguments: Int16(1)...2)
     func `is what the generated message would be`(version: Int16) throws {
-        let pieces = ShareFetchResponseRenderer.render(
+        let pieces = try ShareFetchResponseRenderer.render(
             .init(correlationID: 77, lock: .seconds(30), pause: .milliseconds(5)), partitions,
             nodes: [.init(id: 3, host: "three", port: 9092, rack: nil)])
         var rendered: [UInt8] = []

@@ -223,6 +223,16 @@ struct TransactionalProducerTests {
         #expect(play.add([0]) == .error(.invalidProducerIdMapping))
     }
 
+    @Test func `expires in batches of limited size if the ids are long`() {
+        let play = TransactionPlay()
+        let prefix = String(repeating: "t", count: 32_000)
+        for number in 0..<30 { play.begin(id: "\(prefix)\(number)") }
+        play.pass(.hours(168))
+        #expect(play.shard.transactions.count == 13)
+        play.pass(TransactionShard.retryAfter)
+        #expect(play.shard.transactions.isEmpty)
+    }
+
     @Test func `is forgotten with many others in several steps`() {
         let play = TransactionPlay()
         let count = 2 * TransactionShard.forgottenMax + 1

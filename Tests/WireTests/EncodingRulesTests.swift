@@ -45,6 +45,26 @@ struct EncodingRulesTests {
         }
     }
 
+    @Test func `truncates an error message that exceeds the string limit`() throws {
+        let message = "x" + String(repeating: "é", count: 20_000)
+        var reader = ByteReader(
+            SharedBytes(try bytes(FindCoordinatorResponse(errorMessage: message), 3)))
+        let decoded = try FindCoordinatorResponse(from: &reader, version: 3)
+        #expect(decoded.errorMessage == "x" + String(repeating: "é", count: 16_383))
+    }
+
+    @Test func `is never given a decoded string that it cannot encode`() throws {
+        func decode(invalidBytes count: Int) throws -> String? {
+            var writer = ByteWriter()
+            writer.int16(Int16(count))
+            writer.bytes([UInt8](repeating: 0xff, count: count))
+            var reader = ByteReader(writer.finish())
+            return try reader.nullableString(flexible: false)
+        }
+        #expect(try decode(invalidBytes: 10_922)?.utf8.count == 32_766)
+        #expect(throws: DecodeError.invalidLength(32_769)) { try decode(invalidBytes: 10_923) }
+    }
+
     @Test func `writes unknown tagged fields back, in order`() throws {
         var header = ResponseHeader(correlationID: 1)
         header.unknownTaggedFields = [.init(tag: 9, data: [7]), .init(tag: 2, data: [])]

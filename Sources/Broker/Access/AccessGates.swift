@@ -62,7 +62,11 @@ extension AccessGate {
             return .refused(response)
         },
         .describeLogDirs: .cluster(DescribeLogDirsRequest.self, .describe, \.errorCode),
-        .electLeaders: .cluster(ElectLeadersRequest.self, .alter, \.errorCode),
+        .electLeaders: .checking(ElectLeadersRequest.self) { request, scope, access in
+            guard !access.may(.alter) else { return .passed }
+            return .refused(
+                ElectLeadersHandler.unauthorized(request, version: scope.exchange.version))
+        },
         .alterPartitionReassignments: .cluster(
             AlterPartitionReassignmentsRequest.self, .alter, \.errorCode, \.errorMessage),
         .listPartitionReassignments: .cluster(

@@ -27,15 +27,14 @@ struct Principal {
         (type, name, isByToken) = (data.type, data.name, data.tokenAuthenticated)
     }
 
-    var serialized: SharedBytes {
+    /// The form that `init(serialized:)` reads.
+    ///
+    /// - Throws: if the name is too long, which is possible for a name from a certificate or an OAuth token.
+    func serialized() throws(EncodeError) -> SharedBytes {
         var writer = ByteWriter()
         writer.int16(0)
-        do throws(EncodeError) {
-            try DefaultPrincipalData(type: type, name: name, tokenAuthenticated: isByToken)
-                .encode(to: &writer, version: 0)
-        } catch {
-            preconditionFailure("a name that has come over the wire fits it: \(error)")
-        }
+        try DefaultPrincipalData(type: type, name: name, tokenAuthenticated: isByToken)
+            .encode(to: &writer, version: 0)
         return writer.finish()
     }
 }

@@ -12,7 +12,7 @@ final class CleaningMemory: Sendable {
     /// next to nothing; the first always gets something.
     func take(_ wanted: Int, of total: Int) -> Int? {
         taken.withLock { taken in
-            let left = max(0, total - taken)
+            let left = total > taken ? total - taken : 0
             let share = min(wanted, max(left / 2, min(left, Self.shareMin)))
             guard share >= min(wanted, Self.shareMin) || taken == 0 else { return nil }
             taken += share

@@ -188,6 +188,7 @@ extension ControllerDriver {
         metrics.operationBegan()
         do throws(ControllerError) {
             let result = try decision(&controller, began)
+            try MetadataWriteLimit.check(result.records, in: controller.image.recordVersions)
             try append(result.records)
             metrics.decided(result.records, controller)
             scheduleDeadline()

@@ -23,7 +23,11 @@ final class CoordinatorLog {
         case overtaken
     }
 
-    private unowned let partition: Partition
+    /// The largest batch, whatever `max.message.bytes` allows. A small request can expand to gigabytes of records.
+    static let batchBytesMax = 64 << 20
+
+    /// A strong reference, because a load or a write may still be in flight when the partition is deleted.
+    private let partition: Partition
     let epoch: LeaderEpoch
 
     init(_ partition: Partition, epoch: LeaderEpoch) {
@@ -163,8 +167,11 @@ final class CoordinatorLog {
 
     /// Appends one batch, as a part of the transaction of `producer` if there is one; answers the offset that must be
     /// committed before anybody is told of it.
-    func append(
-        _ records: [(key: SharedBytes, value: SharedBytes?)], by producer: OffsetProducer?
+    ///
+    /// Encoding stops as soon as the batch exceeds the size limit. After any failure the log is unchanged.
+    func append<Change>(
+        _ records: [Change], by producer: OffsetProducer?,
+        encode: (Change) throws(EncodeError) -> (key: SharedBytes, value: SharedBytes?)
     ) -> Result<Offset, CoordinatorError> {
         precondition(!records.isEmpty, "a write has records")
         guard isCurrent else { return .failure(CoordinatorError(.notCoordinator)) }
@@ -177,8 +184,20 @@ final class CoordinatorLog {
             options.baseSequence = 0
         }
         var builder = RecordBatchBuilder(options)
+        let limit = min(
+            partition.settings.validation(produceVersion: 13).sizeMax, Self.batchBytesMax)
         for record in records {
-            builder.append(timestamp: loop.wallTime, key: record.key, value: record.value)
+            let encoded: (key: SharedBytes, value: SharedBytes?)
+            do throws(EncodeError) {
+                encoded = try encode(record)
+            } catch {
+                return .failure(CoordinatorError(.invalidRequest))
+            }
+            guard builder.sizeInBytes + encoded.key.count + (encoded.value?.count ?? 0) <= limit
+            else {
+                return .failure(CoordinatorError(ofAppend: .messageTooLarge))
+            }
+            builder.append(timestamp: loop.wallTime, key: encoded.key, value: encoded.value)
         }
         let batch: SharedBytes
         do throws(CompressionError) {
@@ -191,7 +210,7 @@ final class CoordinatorLog {
         switch partition.append(part, acknowledgement: .all, version: 13) {
         case .appended(_, let required): return .success(required)
         case .refused(let outcome): return .failure(CoordinatorError(ofAppend: outcome.error))
-        case .isLarge: preconditionFailure("nothing was packed")
+        case .isLarge: return .failure(CoordinatorError(ofAppend: .messageTooLarge))
         }
     }
 }

@@ -193,15 +193,7 @@ final class GroupCoordinator: Coordinator {
     private func append(
         _ records: [GroupRecord], by producer: OffsetProducer?
     ) -> Result<Offset, CoordinatorError> {
-        do throws(EncodeError) {
-            var framed: [(key: SharedBytes, value: SharedBytes?)] = []
-            framed.reserveCapacity(records.count)
-            for record in records { framed.append(try record.framed()) }
-            return log.append(framed, by: producer)
-        } catch {
-            // A name that is longer than a record can say.
-            return .failure(CoordinatorError(.invalidRequest))
-        }
+        log.append(records, by: producer) { (record) throws(EncodeError) in try record.framed() }
     }
 
     /// The end of a transaction is in the log; what is known of its groups now waits until it is committed.

@@ -137,7 +137,7 @@ final class MarkerSender {
             told.producerEpoch = errand.order.epoch
             told.transactionResult = errand.order.isCommit
             told.coordinatorEpoch = errand.coordinatorEpoch.rawValue
-            told.transactionVersion = Int8(errand.order.clientVersion)
+            told.transactionVersion = Int8(clamping: errand.order.clientVersion)
             told.topics = markers.map(\.partition).byTopic.map { topic, partitions in
                 var listed = WriteTxnMarkersRequest.WritableTxnMarkerTopic()
                 listed.name = topic

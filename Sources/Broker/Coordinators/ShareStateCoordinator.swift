@@ -140,13 +140,8 @@ final class ShareStateCoordinator: Coordinator {
     }
 
     private func append(_ changes: [ShareStateChange]) -> Result<Offset, CoordinatorError> {
-        do throws(EncodeError) {
-            var framed: [(key: SharedBytes, value: SharedBytes?)] = []
-            for change in changes { framed.append(try change.record.framed()) }
-            return desk.log.append(framed, by: nil)
-        } catch {
-            // A name that is longer than a record can say.
-            return .failure(CoordinatorError(.invalidRequest))
+        desk.log.append(changes, by: nil) { (change) throws(EncodeError) in
+            try change.record.framed()
         }
     }
 

@@ -216,16 +216,8 @@ final class TransactionCoordinator: Coordinator {
     }
 
     private func append(_ changes: [TransactionChange]) -> Result<Offset, CoordinatorError> {
-        precondition(!changes.isEmpty, "a write has records")
-        do throws(EncodeError) {
-            var framed: [(key: SharedBytes, value: SharedBytes?)] = []
-            for change in changes {
-                framed.append(try change.record.framed(version: change.recordVersion))
-            }
-            return desk.log.append(framed, by: nil)
-        } catch {
-            // A name that is longer than a record can say.
-            return .failure(CoordinatorError(.invalidRequest))
+        desk.log.append(changes, by: nil) { (change) throws(EncodeError) in
+            try change.record.framed(version: change.recordVersion)
         }
     }
 

@@ -35,15 +35,15 @@ struct FetchResponseRenderer: ~Copyable {
     static func render(
         version: Int16, correlationID: Int32, error: ErrorCode, sessionID: Int32, topics: [Topic],
         nodes: [Node], pause: Duration = .zero
-    ) -> [OutgoingPiece] {
+    ) throws(EncodeError) -> [OutgoingPiece] {
         let partitions = topics.reduce(0) { $0 + $1.partitions.count }
         var renderer = FetchResponseRenderer(
             version: version, capacity: 64 + partitions * 80, correlationID: correlationID)
         renderer.header(error, sessionID, pause)
         renderer.count(topics.count)
-        for topic in topics { renderer.topic(topic) }
+        for topic in topics { try renderer.topic(topic) }
         renderer.nodes(nodes)
-        return renderer.frame.finish()
+        return try renderer.frame.finish()
     }
 
     private mutating func header(_ error: ErrorCode, _ sessionID: Int32, _ pause: Duration) {
@@ -62,13 +62,13 @@ struct FetchResponseRenderer: ~Copyable {
         }
     }
 
-    private mutating func topic(_ topic: Topic) {
+    private mutating func topic(_ topic: Topic) throws(EncodeError) {
         switch topic.reference {
         case .id(let id):
             frame.writer.uint64(id.uuid.high)
             frame.writer.uint64(id.uuid.low)
         case .name(let name):
-            string(name)
+            try frame.writer.string(name, "FetchResponse.Topic", flexible: isFlexible)
         }
         count(topic.partitions.count)
         for (index, answer) in topic.partitions { partition(index, answer) }
@@ -144,14 +144,5 @@ struct FetchResponseRenderer: ~Copyable {
         frame.writer.unsignedVarint(0)
         frame.writer.unsignedVarint(UInt32(list.count))
         frame.writer.bytes(list.finish())
-    }
-
-    private mutating func string(_ text: String) {
-        if isFlexible {
-            frame.writer.compact(text)
-        } else {
-            frame.writer.int16(Int16(text.utf8.count))
-            frame.writer.utf8(text)
-        }
     }
 }

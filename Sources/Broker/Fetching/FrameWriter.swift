@@ -21,7 +21,7 @@ struct FrameWriter: ~Copyable {
     }
 
     /// The whole frame, length included.
-    consuming func finish() -> [OutgoingPiece] {
+    consuming func finish() throws(EncodeError) -> [OutgoingPiece] {
         let written = writer.finish()
         var pieces: [OutgoingPiece] = []
         pieces.reserveCapacity(2 * gaps.count + 1)
@@ -32,7 +32,9 @@ struct FrameWriter: ~Copyable {
             start = position
         }
         if start < written.count { pieces.append(.bytes(written.suffix(from: start))) }
-        written.overwrite(Int32(pieces.reduce(0) { $0 + $1.count } - 4), at: 0)
+        let size = pieces.reduce(0) { $0 + $1.count }
+        guard let length = Int32(exactly: size - 4) else { throw .tooLarge(size) }
+        written.overwrite(length, at: 0)
         return pieces
     }
 }

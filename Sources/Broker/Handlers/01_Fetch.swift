@@ -39,10 +39,11 @@ enum FetchHandler {
             request, version: version, by: reader, as: scope.exchange.principal)
         {
         case .refused(let error):
-            scope.exchange.respond(
-                pieces: FetchResponseRenderer.render(
+            scope.exchange.respond { () throws(EncodeError) in
+                try FetchResponseRenderer.render(
                     version: version, correlationID: scope.exchange.header.correlationID,
-                    error: error, sessionID: 0, topics: [], nodes: []))
+                    error: error, sessionID: 0, topics: [], nodes: [])
+            }
         case .granted(let use): begin(scope, use, terms)
         }
     }
@@ -122,11 +123,12 @@ enum FetchHandler {
         let nodes = leaders.found.map {
             FetchResponseRenderer.Node(id: $0.id, host: $0.host, port: $0.port, rack: $0.rack)
         }
-        exchange.respond(
-            pieces: FetchResponseRenderer.render(
+        exchange.respond { () throws(EncodeError) in
+            try FetchResponseRenderer.render(
                 version: exchange.version, correlationID: exchange.header.correlationID,
                 error: .none, sessionID: use.sessionID, topics: topics.list, nodes: nodes,
-                pause: pause))
+                pause: pause)
+        }
         return pause
     }
 }

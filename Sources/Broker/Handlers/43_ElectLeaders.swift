@@ -28,6 +28,16 @@ enum ElectLeadersHandler {
         }
     }
 
+    /// The response to a client without ALTER on the cluster. Version 0 has error codes only for partitions.
+    static func unauthorized(_ request: ElectLeadersRequest, version: Int16) -> ElectLeadersResponse
+    {
+        let partitions = request.topicPartitions?.flatMap { topic in
+            topic.partitions.map { TopicPartition(topic.topic, $0) }
+        }
+        return response(
+            .failure(ControllerError(.clusterAuthorizationFailed)), asked: partitions, version)
+    }
+
     private static func response(
         _ outcome: Result<[ElectionResult], ControllerError>, asked: [TopicPartition]?,
         _ version: Int16

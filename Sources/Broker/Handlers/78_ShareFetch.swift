@@ -153,12 +153,13 @@ enum ShareFetchHandler {
             }
         }
         let pause = shard.charge(bytes, to: exchange, .consumerByteRate)
-        exchange.respond(
-            pieces: ShareFetchResponseRenderer.render(
+        exchange.respond { () throws(EncodeError) in
+            try ShareFetchResponseRenderer.render(
                 .init(
                     correlationID: exchange.header.correlationID,
                     lock: shard.shares.settings(of: member.group).lock, pause: pause),
-                partitions, nodes: leaders.found))
+                partitions, nodes: leaders.found)
+        }
         return pause
     }
 }

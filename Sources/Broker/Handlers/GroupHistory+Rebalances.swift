@@ -25,7 +25,8 @@ extension GroupHistory {
         do throws(EncodeError) {
             return [try history.field()]
         } catch {
-            preconditionFailure("texts of a flexible message have no limit: \(error)")
+            // The history is an optional diagnostic. The group is described without it.
+            return []
         }
     }
 }

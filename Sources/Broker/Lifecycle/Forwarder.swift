@@ -47,7 +47,13 @@ final class Forwarder {
         var request = EnvelopeRequest()
         request.requestData = exchange.frame
         let principal = Principal(exchange.principal, isByToken: exchange.isByToken)
-        request.requestPrincipal = principal.serialized
+        do throws(EncodeError) {
+            request.requestPrincipal = try principal.serialized()
+        } catch {
+            node.log.write(.warn, "forwardFailed", peer: "clients", ["cause": "\(error)"])
+            finish(exchange) { $0.closeConnection() }
+            return
+        }
         request.clientHostAddress = exchange.peerAddress
         channel.send(request, versions: 0...0, timeout: left) { [weak self] result in
             self?.answered(result, exchange, deadline)

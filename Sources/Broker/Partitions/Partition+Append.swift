@@ -48,7 +48,10 @@ extension Partition {
                 validated = try checked.get()
             } else {
                 var rules = settings.validation(produceVersion: version)
-                rules.unpackedMax = min(rules.unpackedMax, LargeBatches.unpackedMin)
+                // A coordinator's batch is not compressed, and must be appended in this turn of the loop.
+                if !part.isCoordinators {
+                    rules.unpackedMax = min(rules.unpackedMax, LargeBatches.unpackedMin)
+                }
                 validated = try BatchValidator.validate(
                     part.records, rules: rules, now: shard.loop.wallTime)
             }

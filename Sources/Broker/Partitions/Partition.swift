@@ -236,8 +236,8 @@ final class Partition {
         future?.log.configuration = settings.log
         shard.partitionsWithNewSettings.append(self)
         guard let minInSync = leader?.minInSync, settings.minInSync > minInSync else { return }
-        let moved = leader?.minInSyncChanged(to: settings.minInSync)
-        precondition(moved != true, "nothing is committed because more replicas are asked for")
+        // A higher minimum commits nothing by itself, but an ISR expansion that failed may have held records back.
+        if leader?.minInSyncChanged(to: settings.minInSync) == true { highWatermarkMoved() }
     }
 
     /// The partition's own state is as new as its settings. Before, they must not commit anything: a leader that was

@@ -93,7 +93,7 @@ extension Shard {
             let found = image.quota(
                 .consumerByteRate, user: exchange.user, clientID: exchange.header.clientID ?? "")
         else { return .max }
-        return Int(clamping: Int64(min(found.value * quotaSeconds, 0x1p62)))
+        return max(Int(saturating: found.value * quotaSeconds), 0)
     }
 
     /// Why a connection may not stay; nil if it may, and is counted where it counts. Controllers are not bounded by

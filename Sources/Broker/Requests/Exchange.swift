@@ -89,10 +89,27 @@ public final class Exchange: Sendable {
                 correlationID: header.correlationID)
             respond(pieces: [.bytes(frame)])
         } catch {
-            // A defect of the handler; the client must not wait for an answer that cannot be.
-            assertionFailure("\(header.apiKey) v\(header.requestApiVersion): \(error)")
-            deliver(.close)
+            encodingFailed(error)
         }
+    }
+
+    /// Sends the response frame that `render` writes, for handlers that do not use a generated message.
+    func respond(rendering render: () throws(EncodeError) -> [OutgoingPiece]) {
+        do throws(EncodeError) {
+            respond(pieces: try render())
+        } catch {
+            encodingFailed(error)
+        }
+    }
+
+    /// Logs the failure and closes the connection, so that the client does not wait for the response.
+    private func encodingFailed(_ error: EncodeError) {
+        if case .connection(let connection, _) = origin {
+            connection.run { [header, peer] in
+                $0.server.responseNotEncoded(to: header, error, peer: peer)
+            }
+        }
+        deliver(.close)
     }
 
     /// Who asks, as limits name him: without the kind of his name.

@@ -29,6 +29,12 @@ struct RateBucket {
         return filled.left >= rate * seconds
     }
 
-    /// How long until something is left again.
-    var wait: Duration { left < 0 ? .milliseconds(Int64(-left / rate * 1000)) : .zero }
+    /// The longest throttle time, which is the largest value of a response's `throttle_time_ms`.
+    static let waitMax = Duration.milliseconds(Int32.max)
+
+    /// How long until something is left again, at most `waitMax`.
+    var wait: Duration {
+        guard left < 0 else { return .zero }
+        return min(.milliseconds(Int64(saturating: -left / rate * 1000)), Self.waitMax)
+    }
 }

@@ -95,6 +95,16 @@ final class RequestServer {
             ["peer": peer, "listener": listener.name, "cause": error.explanation])
     }
 
+    /// Logs that the response to a request could not be encoded.
+    func responseNotEncoded(to header: RequestHeader, _ error: EncodeError, peer: String) {
+        shard.node.log.write(
+            .error, "responseNotEncoded", peer: PeerAddress.host(of: peer),
+            [
+                "peer": peer, "listener": listener.name,
+                "request": "\(header.apiKey) v\(header.requestApiVersion)", "cause": "\(error)",
+            ])
+    }
+
     func connectionClosed(_ connection: ClientConnection, _ reason: CloseReason) {
         if shard.node.configuration.limitsConnections(to: listener) {
             shard.node.connections.release(PeerAddress.host(of: connection.peer))

@@ -25,7 +25,7 @@ enum ShareFetchResponseRenderer {
     /// The whole frame, length included. Partitions of a topic stand side by side.
     static func render(
         _ head: Head, _ partitions: [Partition], nodes: [LeaderEndpoints.Found]
-    ) -> [OutgoingPiece] {
+    ) throws(EncodeError) -> [OutgoingPiece] {
         var frame = FrameWriter(
             correlationID: head.correlationID, isFlexible: true,
             capacity: 64 + partitions.count * 80)
@@ -52,7 +52,7 @@ enum ShareFetchResponseRenderer {
             frame.writer.unsignedVarint(0)
         }
         frame.writer.unsignedVarint(0)
-        return frame.finish()
+        return try frame.finish()
     }
 
     private static func write(_ partition: Partition, into frame: inout FrameWriter) {

@@ -5,6 +5,10 @@ internal import Model
 
 /// How a generation ends and the next begins.
 extension ClassicGroup {
+    /// The shortest interval at which an expired join phase is checked again. A rebalance timeout of 0 is valid, and
+    /// would otherwise keep the event loop busy until the sessions expire.
+    static let joinRetryMin = Duration.milliseconds(100)
+
     /// Something happened that the members must meet for; in a join phase that goes on it may be the last
     /// thing that was waited for.
     mutating func rebalance(
@@ -75,7 +79,7 @@ extension ClassicGroup {
         guard members.isEmpty || electLeader() else {
             // Only static members that do not answer are left: their sessions will end the wait.
             enter(.preparing(isInitial: false), turn)
-            waitForJoins(rebalanceTime, &turn)
+            waitForJoins(max(rebalanceTime, Self.joinRetryMin), &turn)
             return
         }
         beginGeneration(&turn)
