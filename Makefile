@@ -27,7 +27,7 @@ TESTED := $(BUILD)/debug/martlet
 SIMULATE := $(BUILD)/release/simulate
 
 .PHONY: deps packages python java build test unit seeds tested-binary integration conformance processes simulate \
-	simulate-soak simulate-mutants lint format bench counts cluster librdkafka-suite upgrade-drill install \
+	simulate-soak simulate-mutants fuzz lint format bench counts cluster librdkafka-suite upgrade-drill install \
 	install-files docker-image docker-test clean help
 
 help: ## list the targets
@@ -137,6 +137,10 @@ simulate-soak: packages ## play other seeds, each twice, for MINUTES=n
 
 simulate-mutants: packages ## break the code on purpose: seeds 1 to 1,000 must find all; MUTANTS=a,b MINUTES=n a part
 	Tests/Mutants/mutants.py $(subst $(COMMA), ,$(MUTANTS)) $(if $(MINUTES),--minutes $(MINUTES))
+
+fuzz: tested-binary python ## send requests with boundary values to real nodes for MINUTES=20; SEED=n ROUND=n reproduce a finding
+	Tests/Fuzz/run $(TESTED) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SEED),--seed $(SEED)) \
+	  $(if $(ROUND),--round $(ROUND)) $(if $(PASSES),--passes $(PASSES)) $(if $(ONLY),--only $(ONLY))
 
 lint: ## check the format of all Swift code and the house rules
 	swift format lint --strict --parallel --recursive Package.swift Sources Tests

@@ -195,7 +195,7 @@ def encode_one(message, kind, value, version, compact):
     if kind == "uuid":
         return value
     if kind == "string":
-        raw = None if value is None else value.encode()
+        raw = None if value is None else value.encode(errors="surrogateescape")
         return length(None if raw is None else len(raw), compact, ">h") + (raw or b"")
     if kind in ("bytes", "records"):
         return length(None if value is None else len(value), compact, ">i") + (value or b"")
@@ -209,10 +209,8 @@ def encode_field(message, field, value, version, tagged):
     if value is None and not may_be_null:
         raise ValueError("null in %s" % field["name"])
     if field["array"]:
-        out = length(None if value is None else len(value), compact, ">i")
-        for element in value or []:
-            out += encode_one(message, field["type"], element, version, compact)
-        return out
+        return length(None if value is None else len(value), compact, ">i") + b"".join(
+            encode_one(message, field["type"], element, version, compact) for element in value or [])
     if field["type"][0].isupper() and may_be_null:
         if tagged:
             marker = varint(0 if value is None else 1)
@@ -288,7 +286,7 @@ def decode_one(message, kind, version, compact, reader):
     if kind in ("string", "bytes", "records"):
         size = reader.length(compact, ">h" if kind == "string" else ">i")
         raw = None if size is None else reader.take(size)
-        return raw.decode() if raw is not None and kind == "string" else raw
+        return raw.decode(errors="surrogateescape") if raw is not None and kind == "string" else raw
     return decode_struct(message, message["members"].get(kind, []), version, reader)
 
 

@@ -124,6 +124,30 @@ struct ControllerDriverTests {
         #expect(answers.count == 3)
     }
 
+    @Test func `rejects records that exceed one batch, and keeps its state`() {
+        lead()
+        log.commit(to: driver)
+        let end = log.logEndOffset
+        var request = ControllerRegistrationRequest()
+        request.controllerID = 7
+        request.features = BootstrapRecords.supported.map {
+            .init(
+                name: $0.name, minSupportedVersion: $0.levels.lowerBound,
+                maxSupportedVersion: $0.levels.upperBound)
+        }
+        var errors: [ErrorCode] = []
+        for (hostBytes, count) in [(32_000, 300), (32_768, 1), (9, 1)] {
+            #expect(log.logEndOffset == end && driver.image.controller(BrokerID(7)) == nil)
+            let host = String(repeating: "h", count: hostBytes)
+            request.listeners = (0..<count).map { .init(name: "L\($0)", host: host, port: 1) }
+            ControllerRegistrationHandler.handle(request, version: 0, driver) {
+                errors.append($0.errorCode)
+            }
+            log.commit(to: driver)
+        }
+        #expect(errors == [.recordListTooLarge, .invalidRequest, .none])
+    }
+
     @Test func `begins a new cluster with its levels`() {
         lead()
         log.commit(to: driver)
