@@ -140,7 +140,8 @@ simulate-mutants: packages ## break the code on purpose: seeds 1 to 1,000 must f
 
 fuzz: tested-binary python ## send requests with boundary values to real nodes for MINUTES=20; SEED=n ROUND=n reproduce a finding
 	Tests/Fuzz/run $(TESTED) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SEED),--seed $(SEED)) \
-	  $(if $(ROUND),--round $(ROUND)) $(if $(PASSES),--passes $(PASSES)) $(if $(ONLY),--only $(ONLY))
+	  $(if $(ROUND),--round $(ROUND)) $(if $(PASSES),--passes $(PASSES)) $(if $(ONLY),--only $(ONLY)) \
+	  $(if $(REPEATS),--repeats-max $(REPEATS))
 
 lint: ## check the format of all Swift code and the house rules
 	swift format lint --strict --parallel --recursive Package.swift Sources Tests

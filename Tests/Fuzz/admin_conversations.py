@@ -172,6 +172,10 @@ def quotas(s):
         log_conversations.produce_and_fetch(s)
     finally:
         # A mutated request may have set a default quota, which would throttle all later conversations.
+        default_ip = dict(
+            Entity=[dict(EntityType="ip", EntityName=None)], Ops=[dict(Key="connection_creation_rate", Remove=True)]
+        )
+        s.admin("AlterClientQuotas", s.controller(), True, Entries=[default_ip])
         described = s.admin("DescribeClientQuotas")
         s.admin(
             "AlterClientQuotas",
@@ -213,7 +217,7 @@ def acls(s):
 
 
 def grant_acls(s):
-    """Allows `alice` everything, and `bob` the names that conversations usually use, so that his requests are filtered."""
+    """Allows `alice` everything and `bob` the usual names, so that mutated requests are partly authorized."""
     grants = [("alice", kind, "kafka-cluster" if kind == 4 else "*", LITERAL) for kind in range(2, 8)]
     grants += [("bob", kind, name, PREFIXED) for kind, name in [(2, "topic-"), (3, "group-"), (5, "transaction-")]]
     s.admin(

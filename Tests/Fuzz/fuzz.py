@@ -6,6 +6,7 @@ import itertools
 import os
 import random
 import shutil
+import signal
 import sys
 import time
 
@@ -13,6 +14,7 @@ import admin_conversations
 import controller_conversations
 import group_conversations
 import log_conversations
+import mutation
 import schemas
 from client import ApiCoverage, Client, Route
 from session import GROUP_KEY, SHARE_KEY, TRANSACTION_KEY, Abandoned, Session
@@ -97,7 +99,7 @@ class Round:
             self.target.stop()
 
     def session(self, label):
-        return Session(self.client, self.advertised, self.run.options.seed, f"{self.number}-{label}")
+        return Session(self.client, self.advertised, self.run.options, f"{self.number}-{label}")
 
     def discover(self):
         """Reads the advertised API versions of both listeners. Versions without a schema are no longer served."""
@@ -190,7 +192,10 @@ class Run:
             return
         directory = os.path.join(self.options.output, f"seed-{self.options.seed}-finding-{len(self.findings)}")
         os.makedirs(directory, exist_ok=True)
-        command = f"make fuzz SEED={self.options.seed} ROUND={current.number} PASSES={self.options.passes}"
+        command = (
+            f"make fuzz SEED={self.options.seed} ROUND={current.number} PASSES={self.options.passes} "
+            f"REPEATS={self.options.repeats_max}"
+        )
         with open(os.path.join(directory, "finding.txt"), "w") as file:
             file.write(f"{finding.summary}\nDuring {current.step}. To reproduce: {command}\n\n{finding.details}\n")
         with open(os.path.join(directory, "requests.txt"), "w") as file:
@@ -238,8 +243,13 @@ def main():
     parser.add_argument("--round", type=int, nargs="+", help="run exactly these rounds, without a time limit")
     parser.add_argument("--only", type=int, help="run only the conversation with this number in each round")
     parser.add_argument("--passes", type=int, default=4, help="how often a round runs each kind of conversation")
+    parser.add_argument(
+        "--repeats-max", type=int, default=max(mutation.REPEATS), help="how often a mutation may repeat an entry"
+    )
     parser.add_argument("--output", required=True, help="the directory for findings")
     run = Run(parser.parse_args())
+    # Exiting through an exception stops the nodes, which run in sessions of their own.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("The fuzzer was terminated."))
     print(f"Fuzzing with seed {run.options.seed}.", flush=True)
     for number in run.options.round or itertools.takewhile(lambda _: not run.is_over(), itertools.count()):
         Round(run, number).play()

@@ -110,7 +110,8 @@ def repeated(message, field, entry, count, version):
 class Mutator:
     """Changes fields of requests. `known` maps a schema type to values that identify something in the cluster."""
 
-    def __init__(self, rng, known):
+    def __init__(self, rng, known, repeats_max):
+        self.repeats_max = repeats_max
         self.rng = rng
         self.known = known
 
@@ -127,7 +128,10 @@ class Mutator:
         else:
             chosen = self.rng.sample(slots, min(len(slots), self.rng.choice([1, 1, 1, 1, 2, 2, 3])))
         for parent, field in chosen:
-            parent[field["name"]] = self.field(message, field, parent[field["name"]], version)
+            changed = parent[field["name"]] = self.field(message, field, parent[field["name"]], version)
+            # Repeated entries are one object, so a further change inside them would multiply the size again.
+            if field["array"] and len(changed or []) > 100:
+                break
         if schemas.is_flexible(message, version) and self.rng.random() < 0.02:
             value["_unknown"] = [(self.rng.choice([100, 2**31 - 1, 2**32 - 1]), self.bytes(b""))]
 
@@ -138,7 +142,7 @@ class Mutator:
         for parent, field in strings[:1]:
             parent[field["name"]] = "x" * 32_000
         for parent, field in arrays[-1:]:
-            parent[field["name"]] = repeated(message, field, parent[field["name"]][0], max(REPEATS), version)
+            parent[field["name"]] = repeated(message, field, parent[field["name"]][0], self.repeats_max, version)
 
     def slots(self, message, fields, value, version):
         for field in fields:
@@ -163,7 +167,7 @@ class Mutator:
         if choice < 0.7 and schemas.members(message, field) is None:
             place = self.rng.randrange(len(current))
             return current[:place] + [self.element(message, field, current[place], version)] + current[place + 1 :]
-        count = self.rng.choices(list(REPEATS), list(REPEATS.values()))[0]
+        count = min(self.rng.choices(list(REPEATS), list(REPEATS.values()))[0], self.repeats_max)
         return current + repeated(message, field, self.rng.choice(current), count - 1, version)
 
     def element(self, message, field, current, version):

@@ -25,15 +25,15 @@ class Abandoned(Exception):
 
 
 class Session:
-    def __init__(self, client, advertised, seed, label):
+    def __init__(self, client, advertised, options, label):
         """`advertised` maps (is_controller, API name) to versions. `label` is unique within the cluster."""
         self.client = client
         self.target = client.target
         self.advertised = advertised
-        self.rng = random.Random(f"{seed}/{label}")
+        self.rng = random.Random(f"{options.seed}/{label}")
         self.label = label
         self.known = {"string": [], "uuid": []}
-        self.mutator = mutation.Mutator(self.rng, self.known)
+        self.mutator = mutation.Mutator(self.rng, self.known, options.repeats_max)
         self.mutation_rate = self.rng.choice([0.2, 0.5, 0.8])
         self.user = self.rng.choice(["admin", "admin", "alice", "alice", "bob"])
         self.client_id = self.name("client")

@@ -16,6 +16,7 @@ from client import ApiCoverage, Client, Route  # noqa: E402
 from target import HANG_SECONDS, Target  # noqa: E402
 
 UNKNOWN_SERVER_ERROR, CLUSTER_AUTHORIZATION_FAILED, INVALID_CONFIG, THROTTLING_QUOTA_EXCEEDED = -1, 31, 40, 89
+INVALID_PRINCIPAL_TYPE = 67
 INVALID_BYTES = "\udcff" * 10_923
 LONG_NAME = "x" * 32_767
 
@@ -203,6 +204,12 @@ class Authenticated(unittest.TestCase):
     def test_unauthorized_elect_leaders_v0_reports_the_error_for_each_partition(self):
         response = self.call("mallory", "ElectLeaders", 0, TopicPartitions=[dict(Topic="orders", Partitions=[0])])
         self.assertEqual(schemas.error_codes(response), {CLUSTER_AUTHORIZATION_FAILED})
+
+    def test_token_owner_type_with_a_colon_is_rejected_as_a_type(self):
+        response = self.call(
+            "admin", "CreateDelegationToken", 3, OwnerPrincipalType="User:", OwnerPrincipalName=LONG_NAME
+        )
+        self.assertEqual((response["ErrorCode"], response["PrincipalType"]), (INVALID_PRINCIPAL_TYPE, "User:"))
 
     def test_principal_too_long_to_forward_closes_the_connection(self):
         parts = [{"alg": "none"}, {"sub": LONG_NAME + "x", "exp": 4e9}]

@@ -11,8 +11,9 @@ from cluster import BINARY, PORT_BASE, ROOT
 class Fuzzer(unittest.TestCase):
     def test_requests_with_boundary_values_cause_no_finding(self):
         # Round 0 has one node with authentication, and round 1 three nodes without.
+        options = "--seed 1 --round 0 1 --passes 1 --repeats-max 200".split()
         done = subprocess.run(
-            [os.path.join(ROOT, "Tests", "Fuzz", "run"), BINARY, "--seed", "1", "--round", "0", "1", "--passes", "1"],
+            [os.path.join(ROOT, "Tests", "Fuzz", "run"), BINARY, *options],
             env={**os.environ, "MARTLET_TEST_PORT_BASE": str(PORT_BASE)},
             capture_output=True,
             text=True,

@@ -17,6 +17,10 @@ struct Principal {
         name = parts.count == 2 ? String(parts[1]) : ""
     }
 
+    init(type: String, name: String) {
+        (self.type, self.name, isByToken) = (type, name, false)
+    }
+
     var text: String { "\(type):\(name)" }
 
     /// Kafka's own form: a version, then the fields.

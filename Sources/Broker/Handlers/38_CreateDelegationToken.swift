@@ -67,7 +67,7 @@ enum CreateDelegationTokenHandler {
             let name = request.ownerPrincipalName ?? ""
             owner =
                 name.isEmpty
-                ? requester : Principal("\(request.ownerPrincipalType ?? ""):\(name)")
+                ? requester : Principal(type: request.ownerPrincipalType ?? "", name: name)
         }
 
         func refused(_ error: ErrorCode) -> Response {
