@@ -146,7 +146,14 @@ extension Controller {
             return old.filter { !removed.contains($0) }.joined(separator: ",")
         }
         let existing = Set(old)
-        return (old + told.filter { !existing.contains($0) }).joined(separator: ",")
+        let appended = (old + told.filter { !existing.contains($0) }).joined(separator: ",")
+        guard appended.utf8.count <= Int16.max else {
+            throw ControllerError(
+                .invalidConfig,
+                "Can't APPEND to key \(entry.name) because its value would exceed \(Int16.max) bytes."
+            )
+        }
+        return appended
     }
 
     private func setting(_ name: String, of resource: ConfigResource) -> Setting? {

@@ -78,10 +78,11 @@ enum FetchHandler {
         {
         case .granted(let granted): use = granted
         case .refused(let error):
-            exchange.respond(
-                pieces: FetchResponseRenderer.render(
+            exchange.respond { () throws(EncodeError) in
+                try FetchResponseRenderer.render(
                     version: exchange.version, correlationID: exchange.header.correlationID,
-                    error: error, sessionID: 0, topics: [], nodes: []))
+                    error: error, sessionID: 0, topics: [], nodes: [])
+            }
             completed(.zero)
             return nil
         }
@@ -157,11 +158,12 @@ enum FetchHandler {
         let nodes = leaders.found.map {
             FetchResponseRenderer.Node(id: $0.id, host: $0.host, port: $0.port, rack: $0.rack)
         }
-        exchange.respond(
-            pieces: FetchResponseRenderer.render(
+        exchange.respond { () throws(EncodeError) in
+            try FetchResponseRenderer.render(
                 version: exchange.version, correlationID: exchange.header.correlationID,
                 error: .none, sessionID: use.sessionID, topics: topics.list, nodes: nodes,
-                pause: pause))
+                pause: pause)
+        }
         return pause
     }
 }
