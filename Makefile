@@ -23,6 +23,7 @@ JARS := kafka-clients-8.3.2-ccs lz4-java-1.12.0 slf4j-api-2.0.18 snappy-java-1.1
 INSTALLED ?= $(BUILD)/release/martlet
 BIN = $(DESTDIR)$(PREFIX)/bin
 SHARED = $(DESTDIR)$(PREFIX)/share
+CONFIG = $(DESTDIR)$(PREFIX)/config
 TESTED := $(BUILD)/debug/martlet
 SIMULATE := $(BUILD)/release/simulate
 
@@ -172,7 +173,7 @@ upgrade-drill: build python ## roll three nodes from the build of FROM=commit to
 cluster: build ## run three nodes in the foreground, localhost:9092 and on; ctrl-c stops them
 	$(BUILD)/release/martlet up
 
-install: build ## install the binary, Kafka's script names, shell completion and man pages below PREFIX
+install: build ## install the binary, Kafka's script names, config/server.properties, shell completion and man pages below PREFIX
 	$(MAKE) install-files INSTALLED=$(BUILD)/release/martlet
 
 # Without a build, of any binary.
@@ -181,6 +182,8 @@ install-files:
 	@for script in $$($(INSTALLED) reference names); do \
 	  ln -sf martlet $(BIN)/$$script; \
 	done
+	test -e $(CONFIG)/server.properties \
+	  || install -D -m 644 cluster-configs/server.properties $(CONFIG)/server.properties
 	install -d $(SHARED)/man/man1 $(SHARED)/bash-completion/completions $(SHARED)/zsh/site-functions \
 	  $(SHARED)/fish/vendor_completions.d
 	$(INSTALLED) reference completion bash > $(SHARED)/bash-completion/completions/martlet

@@ -47,6 +47,10 @@ public struct ClientConfiguration: Hashable, Sendable {
     /// Requests to one server that wait or are under way; more are refused.
     public var requestsPerServerMax: Int = 1_000
 
+    /// If true, an `Admin` sends every request to the first bootstrap server, whatever its destination, and
+    /// makes one attempt only. It fetches no metadata. Health checks use this to test one specific server.
+    public var isDirect = false
+
     public init(bootstrapServers: [ServerAddress]) {
         self.bootstrapServers = bootstrapServers
     }

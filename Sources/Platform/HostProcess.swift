@@ -78,6 +78,14 @@ public enum HostProcess {
         return String(decoding: text, as: UTF8.self)
     }
 
+    /// The absolute path of the current working directory.
+    public static func workingDirectory() throws(Errno) -> String {
+        var path = [CChar](repeating: 0, count: Int(PATH_MAX))
+        guard unsafe getcwd(&path, path.count) != nil else { throw Errno(errno) }
+        let text = path.prefix { $0 != 0 }.map(UInt8.init(bitPattern:))
+        return String(decoding: text, as: UTF8.self)
+    }
+
     /// The variables that the process was started with.
     public static var environment: [String: String] {
         var variables: [String: String] = [:]

@@ -43,6 +43,9 @@ public enum StandardStreams {
 
     /// Whether somebody types the input.
     public static var isInputTerminal: Bool { isatty(STDIN_FILENO) == 1 }
+    /// True if standard input is a terminal and this process is in its foreground process group. The kernel
+    /// suspends a background process that reads from the terminal or changes its mode.
+    public static var isForeground: Bool { tcgetpgrp(STDIN_FILENO) == getpgrp() }
     /// Whether somebody sees the output at once.
     public static var isOutputTerminal: Bool { isatty(STDOUT_FILENO) == 1 }
     /// Whether somebody sees errors at once.

@@ -84,7 +84,7 @@ enum ConsoleProducer: Tool {
             }
             var records: [ProducerRecord] = []
             do {
-                let block = try input()
+                let block = try await input()
                 isOver = block.isEmpty
                 if isOver {
                     try reader.finish(into: &records)
@@ -103,8 +103,8 @@ enum ConsoleProducer: Tool {
         return failures.count > 0 ? ExitCode.failure : ExitCode.success
     }
 
-    private static func input() throws(ToolFailure) -> SharedBytes {
-        do { return try StandardStreams.read(atMost: readBytes) } catch {
+    private static func input() async throws(ToolFailure) -> SharedBytes {
+        do { return try await StandardStreams.readOnThread(atMost: readBytes) } catch {
             throw .failed("standard input cannot be read: \(error.reason)")
         }
     }

@@ -10,6 +10,8 @@ internal import Ports
 public struct ToolHost: Sendable {
     public let output: ToolOutput
     let fileSystem: LinuxFileSystem
+    /// Reports cluster outages on standard error. `admin(_:servers:limit:)` starts it.
+    let health = HealthMonitor()
     private let makeRuntime: @Sendable () throws(Errno) -> ClientRuntime
 
     init(
@@ -137,13 +139,7 @@ public struct ToolHost: Sendable {
     ) async throws(ToolFailure) -> Admin {
         var configuration = try clientConfiguration(arguments, servers: flag)
         if let limit { configuration.operationTimeout = limit }
-        let admin = Admin(configuration, runtime: try runtime())
-        do {
-            try await admin.reach(within: min(Self.reachLimit, configuration.operationTimeout))
-        } catch {
-            throw .failed(error.description)
-        }
-        return admin
+        return try await monitoredAdmin(configuration, topics: WatchedTopics(arguments))
     }
 }
 

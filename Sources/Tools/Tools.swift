@@ -11,7 +11,7 @@ public enum Tools {
         (
             "Check a cluster",
             [
-                Doctor.self, ClusterTool.self, MetadataQuorum.self, LogDirs.self,
+                Status.self, Doctor.self, ClusterTool.self, MetadataQuorum.self, LogDirs.self,
                 BrokerApiVersions.self, Jmx.self,
             ]
         ),
@@ -92,7 +92,10 @@ public enum Tools {
             break
         }
         guard let tool = tool(named: name) else { return unknown(name, on: host) }
-        return await run(tool, words, on: host)
+        let code = await run(tool, words, on: host)
+        host.output.flush()
+        await host.health.finish()
+        return code
     }
 
     private static func run(

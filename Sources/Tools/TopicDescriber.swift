@@ -30,7 +30,22 @@ struct TopicDescriber {
         }
     }
 
+    /// Describes the topics. Without a metadata quorum, a broker still returns its last known metadata. This
+    /// method then prints that metadata, marks it as stale and fails.
     func run(_ admin: Admin, _ host: ToolHost) async throws(ToolFailure) {
+        // Waiting for the health check first also lets a failover in progress complete.
+        let isStale = await host.health.isQuorumLost()
+        try await describe(admin, host, isStale: isStale)
+        guard isStale else { return }
+        host.output.error(
+            "This metadata is stale because the metadata quorum has no leader. "
+                + "The listed leaders and in-sync replicas may be down.")
+        throw .exit(ExitCode.failure)
+    }
+
+    private func describe(
+        _ admin: Admin, _ host: ToolHost, isStale: Bool
+    ) async throws(ToolFailure) {
         let names = try await names(admin)
         guard !names.isEmpty else {
             if arguments.isJSON { host.output.json(["topics": JSONPiece.list([])]) }
@@ -39,7 +54,7 @@ struct TopicDescriber {
         let described = try await reporting { () async throws(ClientError) in
             try await admin.describeTopics(names, partitionsPerAnswer: partitionsPerAnswer)
         }
-        let moves = await reassignments(admin, host.output)
+        let moves = isStale ? [:] : await reassignments(admin, host.output)
         let needsConfigs =
             arguments.has("under-min-isr-partitions")
             || arguments.has("at-min-isr-partitions") || showsTopics || arguments.isJSON

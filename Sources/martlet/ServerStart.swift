@@ -25,6 +25,7 @@ enum ServerStart {
             for problem in error.problems { complain("\(problem)") }
             return 1
         }
+        guard AutoFormat.run(for: configuration, on: .linux()) else { return 1 }
         Signals.ignoreBrokenPipes()
         HostProcess.keepFreedMemory()
         do {

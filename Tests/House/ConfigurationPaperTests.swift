@@ -19,7 +19,7 @@ struct ConfigurationPaperTests {
         let files = tree.files.filter {
             $0.path.hasPrefix("cluster-configs/") && $0.path.hasSuffix(".properties")
         }
-        #expect(files.count == 10)
+        #expect(files.count == 11)
         for file in files {
             let properties = try Properties(parsing: file.lines.joined(separator: "\n"))
             do {

@@ -11,7 +11,8 @@ enum ToolsPage {
             "Installed under Kafka's script names (`make install`), a tool is what it is called as: "
                 + "`kafka-topics.sh` is `martlet topics`.",
             "A tool that cannot reach the cluster says so in one sentence and exits 1, as for a wrong command line; "
-                + "`doctor` has codes of its own.",
+                + "`doctor` and `status` have codes of their own.",
+            "During an outage, every tool prints [the cause and the remedy](operations/README.md) on standard error.",
             "",
             "Without `--bootstrap-server`, a tool uses the `bootstrap.servers` client property, then the environment "
                 + "variable `\(BootstrapServers.variable)`, then `\(BootstrapServers.fallback)`.",

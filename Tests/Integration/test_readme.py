@@ -59,6 +59,7 @@ class Readme(Page):
         os.makedirs(os.path.join(self.directory, "cluster-configs"))
         with open(os.path.join(ROOT, "cluster-configs", "single.properties")) as file:
             config = on_our_ports(file.read())
+        self.assertRegex(config, r"(?m)^log\.dirs=/tmp/[^/]+$", "a user who is not root can create it")
         config, count = re.subn(r"(?m)^log\.dirs=.*$", "log.dirs=data", config)
         self.assertEqual(count, 1)
         with open(os.path.join(self.directory, "cluster-configs", "single.properties"), "w") as file:
@@ -103,7 +104,7 @@ class Quickstart(Page):
     def test_every_command_works(self):
         found = blocks("docs/quickstart.md")
         self.assertEqual(found.pop("Start"), ["martlet up"])
-        self.up(BASE)
+        self.up(BASE, directory="martlet-data")
         said = {}
         for heading, scripts in found.items():
             for script in scripts:
@@ -113,6 +114,7 @@ class Quickstart(Page):
         self.assertIn("The replicas of all 3 partitions agree.", said["Look around"])
         self.assertIn("0 errors", said["Look around"])
         self.assertIn('"sent":2000,"acked":2000', said["Break it"])
+        self.assertIn("Node 2 is started.", said["Break it"])
 
 
 class FromKafka(Page):

@@ -481,7 +481,9 @@ class WithANodeAway(unittest.TestCase):
                 break
             self.assertLess(time.monotonic(), deadline, done.stdout + done.stderr)
         self.assertEqual(done.returncode, 3)
-        self.assertIn("advertised-listener", found)
+        self.assertEqual(next(iter(found)), "quorum-majority", "the cause comes first")
+        self.assertIn("broker-down", found)
+        self.assertNotIn("advertised.listeners", done.stdout)
         self.assertFalse(cluster.nodes[left].is_ready(), "it hears of no leader")
         while "kafka_server_raftmetrics_current_leader -1" not in cluster.nodes[left].metrics():
             self.assertLess(time.monotonic(), deadline)
@@ -527,6 +529,7 @@ ASKING = {
     "transactions": ["list"],
     "verify": [],
     "doctor": [],
+    "status": [],
 }
 # Tools that ask nobody, and the doors.
 ALONE = {
@@ -568,6 +571,7 @@ WRONG = {
     "transactions": ["describe"],
     "verify": ["--topic", "t", "--topics-include", "u"],
     "doctor": ["--config", "f"],
+    "status": ["--watch", "0"],
     "dump-log": [],
     "metadata-shell": ["ls"],
     "server-start": [],
@@ -756,7 +760,10 @@ class WithoutACluster(unittest.TestCase):
                 self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
                 self.assertEqual(done.stdout, "")
                 self.assertIn(sentence, done.stderr)
-                self.assertEqual(len(done.stderr.strip().splitlines()), 1, done.stderr)
+                # A tool that waits for more than 2 s first prints the health monitor's finding.
+                error = re.sub(r"\Awarning: No broker .*\n +evidence: .*\n +remedy: .*\n", "", done.stderr)
+                self.assertEqual(len(error.strip().splitlines()), 1, done.stderr)
+                self.assertIn("To fix this", error)
                 self.assertLess(seconds, 20)
 
     def test_a_cluster_that_is_not_there_is_told_in_a_sentence(self):

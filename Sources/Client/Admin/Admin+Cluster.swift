@@ -30,8 +30,12 @@ extension Admin {
     }
 
     /// The metadata quorum, from its leader.
-    public func describeQuorum() async throws(ClientError) -> QuorumDescription {
-        try await retrying("describing the quorum") {
+    ///
+    /// - Parameter limit: the timeout; the default is `operationTimeout`.
+    public func describeQuorum(
+        within limit: Duration? = nil
+    ) async throws(ClientError) -> QuorumDescription {
+        try await retrying("describing the quorum", within: limit) {
             left throws(ClientError) -> QuorumDescription in
             var partition = DescribeQuorumRequest.PartitionData()
             partition.partitionIndex = TopicPartition.metadata.partition

@@ -20,6 +20,27 @@ extension Admin {
         return described
     }
 
+    /// Returns the value of one setting for many topics, in a single request. The result omits topics that do
+    /// not exist and topics whose configuration the client is not authorized to describe.
+    public func topicConfig(
+        _ key: String, of topics: [String]
+    ) async throws(ClientError) -> [String: String] {
+        guard !topics.isEmpty else { return [:] }
+        var request = DescribeConfigsRequest()
+        request.resources = topics.map { topic in
+            var resource = DescribeConfigsRequest.DescribeConfigsResource()
+            resource.resourceType = ConfigResource.Kind.topic.rawValue
+            resource.resourceName = topic
+            resource.configurationKeys = [key]
+            return resource
+        }
+        var values: [String: String] = [:]
+        for result in try await ask(request).message.results where result.errorCode == .none {
+            values[result.resourceName] = result.configs.first { $0.name == key }?.value
+        }
+        return values
+    }
+
     /// The names of what has configuration of this kind, ascending. Topics and brokers are all named,
     /// groups and client metrics only where something was set (KIP-1142).
     public func listConfigResources(

@@ -1,6 +1,6 @@
 internal import Bytes
 internal import InternalRecords
-internal import Model
+public import Model
 internal import Wire
 internal import WireMessages
 
@@ -16,6 +16,11 @@ extension Admin {
             for group in try await groups(of: node.id, states, types) { found[group.id] = group }
         }
         return found.values.sorted { $0.id < $1.id }
+    }
+
+    /// Lists the groups that one broker coordinates.
+    public func listGroups(on broker: BrokerID) async throws(ClientError) -> [GroupListing] {
+        try await groups(of: broker, [], [])
     }
 
     private func groups(

@@ -97,7 +97,9 @@ extension Admin {
             } catch .timedOut(_, _, let inner) {
                 throw .timedOut(operation: operation, limit: limit, cause: inner ?? cause)
             } catch {
-                guard error.isRetriable, error.isWorthPausing else { throw error }
+                guard error.isRetriable, error.isWorthPausing, !configuration.isDirect else {
+                    throw error
+                }
                 cause = error.description
                 failures += 1
                 await sleep(for: min(backoff.pause(after: failures, using: &random), left))

@@ -31,6 +31,8 @@ struct CallTable: Sendable {
 
     private var calls: [Call] = []
     private let backoff: Backoff
+    /// The only server of a direct client (`ClientConfiguration.isDirect`); nil for other clients.
+    private let directServer: ServerAddress?
 
     /// Calls that may wait or be under way; more are refused.
     static let callsMax = 10_000
@@ -38,6 +40,7 @@ struct CallTable: Sendable {
     init(_ configuration: ClientConfiguration) {
         backoff = Backoff(
             first: configuration.retryBackoff, most: configuration.retryBackoffMax)
+        directServer = configuration.isDirect ? configuration.bootstrapServers.first : nil
     }
 
     mutating func add(
@@ -101,6 +104,7 @@ struct CallTable: Sendable {
         for destination: Destination, network: inout Network, metadata: inout MetadataCache,
         now: Instant
     ) -> Peer? {
+        if directServer != nil { return .bootstrap(0) }
         switch destination {
         case .any: return network.anyPeer(now: now)
         case .node(let id):
@@ -130,7 +134,9 @@ struct CallTable: Sendable {
     ) -> ClientError {
         guard metadata.isKnown else {
             let servers = network.configuration.bootstrapServers.map(\.description)
-            if network.isMute { return .unanswered(servers: servers, limit: call.limit) }
+            if network.isMute || directServer != nil {
+                return .unanswered(servers: servers, limit: call.limit)
+            }
             return .unreachable(
                 servers: servers, limit: call.limit, cause: network.lastFailure)
         }
@@ -158,7 +164,12 @@ struct CallTable: Sendable {
         effects: inout [ClientEffect]
     ) {
         guard let index = calls.firstIndex(where: { $0.id == id }) else { return }
-        guard error.isRetriable else {
+        if let directServer, now >= calls[index].deadline {
+            let limit = calls.remove(at: index).limit
+            let timeout = ClientError.unanswered(servers: [directServer.description], limit: limit)
+            return effects.append(.failed(id, timeout))
+        }
+        guard error.isRetriable, directServer == nil else {
             calls.remove(at: index)
             effects.append(.failed(id, error))
             return

@@ -136,7 +136,7 @@ extension ClientCore {
 
     // MARK: Metadata
 
-    private var needsMetadata: Bool { hasParts || callCount > 0 }
+    private var needsMetadata: Bool { hasParts || (callCount > 0 && !configuration.isDirect) }
 
     private mutating func refreshMetadata(now: Instant) {
         guard metadata.isRefreshDue(now: now), needsMetadata else { return }

@@ -26,6 +26,10 @@ extension Settings {
         .boolean(
             "controller.quorum.auto.join.enable", false,
             "Whether a controller outside the voters adds itself to them."),
+        .boolean(
+            "controller.quorum.auto.format.enable", false,
+            "Martlet's own: `server-start` formats empty log directories as a new single-node cluster. "
+                + "For development only; the node must be the only controller."),
         .list(
             "controller.quorum.bootstrap.servers", "", valid: .listOfNonEmpty,
             "Where to find the quorum, host:port,…; for a dynamic quorum."),

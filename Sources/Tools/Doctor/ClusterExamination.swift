@@ -1,9 +1,9 @@
 internal import Client
 internal import Model
-internal import Platform
 
 /// Gathers what a cluster tells of itself. A part that cannot be had is left out, or is itself a fact.
 struct ClusterExamination: Sendable {
+    /// The client for topic metadata and for requests to specific brokers.
     let admin: Admin
     let client: ClientConfiguration
     let host: ToolHost
@@ -13,12 +13,14 @@ struct ClusterExamination: Sendable {
     /// How long one question may take: a cluster that is sick answers late, or never.
     static let questionLimit = Duration.seconds(10)
 
-    func facts() async throws(ClientError) -> ClusterFacts {
-        let cluster = try await describeCluster()
-        async let quorum = quorum()
-        async let arriving = arriving()
-        var facts = ClusterFacts(cluster: cluster, now: SystemClock.wall())
-        facts.reach = await reach(facts.serving, of: cluster.clusterID)
+    /// Adds details to the result of a `ClusterProbe`. This method sends no request to a broker or a quorum
+    /// that the probe found unavailable, so an outage does not add further timeouts.
+    func facts(extending probed: ClusterFacts) async -> ClusterFacts {
+        var facts = probed
+        let reachesController = HealthAssessment(.facts(probed)).suspected.isEmpty
+        async let arriving = reachesController ? arriving() : [:]
+        let unchecked = facts.serving.filter { [.answers, .notAsked].contains(facts.reach[$0.id]) }
+        facts.reach.merge(await reach(unchecked, of: facts.cluster.clusterID)) { $1 }
         for node in facts.serving where facts.reach[node.id] == .answers {
             facts.directories.append(
                 .init(broker: node.id, result: await directories(of: node.id)))
@@ -30,33 +32,14 @@ struct ClusterExamination: Sendable {
         } catch {
             facts.topicsFailure = error
         }
-        facts.quorum = await quorum
         facts.arriving = await arriving
         return facts
-    }
-
-    private func describeCluster() async throws(ClientError) -> ClusterDescription {
-        do {
-            return try await admin.describeCluster(includingFenced: true)
-        } catch {
-            guard case .unsupportedVersion = error else { throw error }
-            return try await admin.describeCluster()
-        }
     }
 
     private func result<R>(
         _ body: () async throws(ClientError) -> R
     ) async -> Result<R, ClientError> {
         do { return .success(try await body()) } catch { return .failure(error) }
-    }
-
-    /// Over connections of its own: without a leader the brokers answer late, and answers keep their order.
-    private func quorum() async -> Result<QuorumDescription, ClientError> {
-        await result { () async throws(ClientError) in
-            try await Self.asking(client, host) { admin throws(ClientError) in
-                try await admin.describeQuorum()
-            }
-        }
     }
 
     /// Asks by a client that is made for this one question.
@@ -114,7 +97,7 @@ struct ClusterExamination: Sendable {
             return answer.isExpected ? .answers : .otherNode
         } catch {
             if case .unanswered = error { return .hangs(reason: error.description) }
-            return .silent(reason: error.description)
+            return .down(reason: error.description)
         }
     }
 
@@ -188,7 +171,8 @@ struct ClusterExamination: Sendable {
     private func newestTimes(
         _ facts: ClusterFacts
     ) async -> [(partition: TopicPartition, time: Timestamp)] {
-        let led = facts.partitions.filter { $0.partition.leader != .none }.map { topic, partition in
+        let reachable = facts.partitions.filter { facts.reach[$0.partition.leader] == .answers }
+        let led = reachable.map { topic, partition in
             TopicPartition(topic.description.name, partition.partition)
         }
         let found = await result { () async throws(ClientError) in

@@ -6,7 +6,10 @@ struct ClusterFacts: Sendable {
     /// What came of connecting to a broker under the address that it advertises.
     enum Reach: Hashable, Sendable {
         case answers
+        /// The broker is running, but its advertised address is not reachable from this machine.
         case silent(reason: String)
+        /// The connection failed, and nothing indicates that the broker is running.
+        case down(reason: String)
         /// It takes connections, and says nothing.
         case hangs(reason: String)
         case otherCluster(String)
@@ -35,6 +38,8 @@ struct ClusterFacts: Sendable {
     var cluster: ClusterDescription
     var quorum = Result<QuorumDescription, ClientError>.failure(.closed)
     var reach: [BrokerID: Reach] = [:]
+    /// Brokers that respond to clients but cannot reach the active controller.
+    var isolated: [BrokerID] = []
     var topics: [Topic] = []
     /// Why the topics are not known.
     var topicsFailure: ClientError?

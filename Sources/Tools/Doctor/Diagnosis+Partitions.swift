@@ -6,13 +6,13 @@ extension Diagnosis {
     /// Partitions named in a finding; the rest is counted.
     private static let namedMax = 5
 
-    private static func names(_ partitions: [TopicPartition]) -> String {
+    static func names(_ partitions: [TopicPartition]) -> String {
         let named = partitions.prefix(namedMax).map(\.description).joined(separator: ", ")
         let rest = partitions.count - namedMax
         return rest > 0 ? "\(named) and \(rest) more" : named
     }
 
-    private static func list(_ brokers: some Sequence<BrokerID>) -> String {
+    static func list(_ brokers: some Sequence<BrokerID>) -> String {
         brokers.sorted().map { String($0.rawValue) }.joined(separator: ", ")
     }
 
@@ -43,7 +43,7 @@ extension Diagnosis {
             brokers, partitions in
             Finding(
                 .error, "leaderless",
-                "\(partitions.count) partitions have no leader: all who hold their records are away.",
+                "\(partitions.count) partitions have no leader: all of their in-sync replicas are offline.",
                 evidence: "\(names(partitions)) wait for broker \(list(brokers))",
                 remedy: "start broker \(list(brokers)); if it is lost for good, martlet "
                     + "leader-election --election-type unclean, which loses records")
@@ -87,6 +87,7 @@ extension Diagnosis {
         let failed = Set(facts.directories.filter(\.hasFailures).map(\.broker))
         var causes: [Absence: [TopicPartition]] = [:]
         var belowMinimum: [TopicPartition] = []
+        var missing: Set<BrokerID> = []
         for (topic, partition) in facts.partitions where partition.leader != .none {
             let inSync = Set(partition.inSyncReplicas)
             let arriving = facts.arriving[place(topic, partition)] ?? []
@@ -104,7 +105,9 @@ extension Diagnosis {
                 causes[cause, default: []].append(place(topic, partition))
             }
             let needed = min(topic.minInSync ?? 1, partition.replicas.count)
-            if inSync.count < needed { belowMinimum.append(place(topic, partition)) }
+            guard inSync.count < needed else { continue }
+            belowMinimum.append(place(topic, partition))
+            missing.formUnion(Set(partition.replicas).subtracting(inSync))
         }
         var findings = causes.sorted { $0.key.key < $1.key.key }.map { cause, partitions in
             finding(cause, partitions, facts)
@@ -116,7 +119,8 @@ extension Diagnosis {
                     "\(belowMinimum.count) partitions refuse writes with acks=all.",
                     evidence: "\(names(belowMinimum)): fewer replicas in sync than "
                         + "min.insync.replicas",
-                    remedy: "bring the missing replicas back, see under-replicated"))
+                    remedy: "start broker \(list(missing)); if it is running, read its log to see "
+                        + "why its replicas are out of sync"))
         }
         return findings
     }
@@ -161,7 +165,7 @@ extension Diagnosis {
     }
 
     /// Settings that ask for more replicas than there are brokers.
-    private static func tooMany(_ facts: ClusterFacts, _ count: Int) -> [Finding] {
+    static func tooMany(_ facts: ClusterFacts, _ count: Int) -> [Finding] {
         var found: [String: [(broker: BrokerID, value: Int)]] = [:]
         for numbers in facts.numbers {
             for name in ClusterFacts.replicaSettings {

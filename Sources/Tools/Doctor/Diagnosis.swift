@@ -3,10 +3,13 @@ internal import Model
 
 /// Judges facts: a set of pure checks, each a function from what is known to what is wrong.
 enum Diagnosis {
-    /// Everything that is wrong with a running cluster.
+    /// Everything that is wrong with a running cluster, causes before their consequences.
     static func findings(_ facts: ClusterFacts) -> [Finding] {
-        listeners(facts) + quorum(facts) + unknownTopics(facts) + leaderless(facts)
-            + underReplicated(facts) + replication(facts) + disks(facts) + clocks(facts)
+        let checks = [
+            quorumLoss, listeners, isolation, disks, quorum, unknownTopics, leaderless,
+            underReplicated, replication, clocks,
+        ]
+        return checks.flatMap { $0(facts) }
     }
 
     /// What was not looked at is no sign of health.
@@ -31,17 +34,23 @@ enum Diagnosis {
             if node.isFenced {
                 return Finding(
                     .error, "fenced-broker",
-                    "Broker \(id) is registered and fenced: it serves nobody.",
-                    evidence: "the controller has no heartbeat of it, or it is still starting",
+                    "Broker \(id) is fenced: it is down, frozen, disconnected or still starting.",
+                    evidence: "the controller receives no heartbeats from it (\(address))",
                     remedy: "start it, or read its log; if it is gone for good: martlet cluster "
                         + "unregister --id \(id)")
             }
             switch facts.reach[node.id] ?? .notAsked {
             case .answers, .notAsked: return nil
+            case .down(let reason):
+                return Finding(
+                    .error, "broker-down", "Broker \(id) is down or unreachable.",
+                    evidence: "\(address): \(reason)" + staleLeadership(of: node.id, facts),
+                    remedy: "start broker \(id); if it is running, read its log and check the "
+                        + "network path to \(address)")
             case .silent(let reason):
                 return Finding(
                     .error, "advertised-listener",
-                    "Broker \(id) does not answer here under the address that it advertises.",
+                    "Broker \(id) is running, but its advertised address is unreachable from here.",
                     evidence: "\(address): \(reason)",
                     remedy:
                         "set advertised.listeners of broker \(id) to an address that this machine "
@@ -49,8 +58,8 @@ enum Diagnosis {
             case .hangs(let reason):
                 return Finding(
                     .error, "silent-broker",
-                    "Broker \(id) takes connections and does not answer: it hangs, or is stopped.",
-                    evidence: "\(address): \(reason)",
+                    "Broker \(id) accepts connections but does not respond: it is frozen or overloaded.",
+                    evidence: "\(address): \(reason)" + staleLeadership(of: node.id, facts),
                     remedy: "look at the process of broker \(id), its log and its disks, and start "
                         + "it anew if it does not go on")
             case .otherCluster(let cluster):
@@ -77,28 +86,19 @@ enum Diagnosis {
     /// A voter that has not fetched for so long is not there.
     private static let voterPatience: Int64 = 10_000
 
+    /// Checks the voters of a quorum that has a leader. `quorumLoss` reports a quorum that has none.
     static func quorum(_ facts: ClusterFacts) -> [Finding] {
+        guard !facts.isQuorumLost else { return [] }
         let quorum: QuorumDescription
         switch facts.quorum {
         case .failure(let error):
             return [
                 Finding(
-                    .error, "quorum-majority",
-                    "The metadata quorum has no leader: nothing can be created, changed or elected.",
+                    .note, "quorum-unknown", "The metadata quorum was not examined.",
                     evidence: error.description,
-                    remedy:
-                        "start controllers until more than half of the voters run and reach each "
-                        + "other")
+                    remedy: "use a principal that has the Describe permission on the cluster")
             ]
         case .success(let described): quorum = described
-        }
-        guard !quorum.leaderID.isNone else {
-            return [
-                Finding(
-                    .error, "quorum-majority", "The metadata quorum has no leader.",
-                    evidence: "the quorum is described without one",
-                    remedy: "start controllers until more than half of the voters run")
-            ]
         }
         // Times are the leader's: they are compared with its own.
         let now = quorum.voters.map(\.lastFetch.rawValue).max() ?? -1

@@ -30,11 +30,13 @@ enum Doctor: Tool {
             var client = try host.clientConfiguration(arguments)
             client.operationTimeout = min(
                 ClusterExamination.questionLimit, client.operationTimeout)
-            let admin = try await host.admin(arguments, limit: client.operationTimeout)
+            let probe = ClusterProbe(client, runtime: try host.runtime(), topics: .none)
+            async let outcome = probe.confirmedResult()
+            let admin = try await host.diagnosticAdmin(client, arguments)
+            let probed = try await outcome.get()
+            await probe.close()
             let examination = ClusterExamination(admin: admin, client: client, host: host)
-            let facts = try await reporting { () async throws(ClientError) in
-                try await examination.facts()
-            }
+            let facts = await examination.facts(extending: probed)
             await admin.close()
             report = DoctorReport(
                 findings: Diagnosis.findings(facts),

@@ -57,11 +57,21 @@ struct DoctorReport: Sendable {
     /// Counts of what was looked at, with their names.
     let examined: [(name: String, count: Int)]
 
-    /// The worst first; equal ones as they were found.
+    /// For each check, the checks whose findings can be its cause although they are less severe.
+    private static let milderCauses = ["below-min-isr": ["under-replicated"]]
+
+    /// The findings by descending severity, except that a cause always precedes its consequence. Findings of
+    /// equal severity keep their order.
     private var sorted: [Finding] {
-        Finding.Severity.allCases.reversed().flatMap { severity in
+        var rest = Finding.Severity.allCases.reversed().flatMap { severity in
             findings.filter { $0.severity == severity }
         }
+        var ordered: [Finding] = []
+        while let next = rest.first {
+            let causes = Self.milderCauses[next.check] ?? []
+            ordered.append(rest.remove(at: rest.firstIndex { causes.contains($0.check) } ?? 0))
+        }
+        return ordered
     }
 
     private func count(_ severity: Finding.Severity) -> Int {

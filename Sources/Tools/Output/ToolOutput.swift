@@ -54,6 +54,19 @@ public final class ToolOutput: Sendable {
         errorSink(text)
     }
 
+    /// Writes lines to standard error from a background task. This method does not flush standard output,
+    /// because two concurrent flushes could reorder the tool's output.
+    func diagnostic(_ lines: [String]) {
+        if !lines.isEmpty { errorSink(lines.map { $0 + "\n" }.joined()) }
+    }
+
+    /// Writes lines to standard output immediately. If the reader has closed standard output, the lines go to
+    /// standard error and the process continues, so that a supervisor does not abandon its child processes.
+    func progress(_ lines: [String]) {
+        guard !lines.isEmpty else { return }
+        do { try sink(Array(lines.map { $0 + "\n" }.joined().utf8)) } catch { diagnostic(lines) }
+    }
+
     /// Writes what was gathered. A reader that has gone ends the tool: nobody wants the rest.
     func flush() {
         let bytes = pending.withLock { pending in

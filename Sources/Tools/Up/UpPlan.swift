@@ -45,6 +45,21 @@ struct UpPlan: Sendable {
         }
     }
 
+    /// Makes a path absolute, so that a node can be started from any working directory.
+    static func absolutePath(
+        _ path: String, in workingDirectory: String
+    ) throws(ToolFailure) -> String {
+        let joined = path.hasPrefix("/") ? path : workingDirectory + "/" + path
+        let absolute =
+            "/" + joined.split(separator: "/").filter { $0 != "." }.joined(separator: "/")
+        guard !absolute.contains(where: { ",\\\n".contains($0) }) else {
+            throw .failed(
+                "\(absolute) cannot be used in log.dirs because it contains a comma, a backslash "
+                    + "or a line break. Choose another --dir.")
+        }
+        return absolute
+    }
+
     /// For clients.
     var servers: [ServerAddress] {
         nodes.map { ServerAddress(host: "localhost", port: $0.clientPort) }
@@ -54,7 +69,9 @@ struct UpPlan: Sendable {
 
     private var markPath: String { directory + "/up.properties" }
 
-    private var mark: String { "nodes=\(nodeCount)\nbase.port=\(basePort)\n" }
+    private var mark: String {
+        "nodes=\(nodeCount)\nbase.port=\(basePort)\ndirectory=\(directory)\n"
+    }
 
     /// Refuses a directory that was made for another number of nodes or other ports: its voters are at
     /// those.
@@ -76,7 +93,7 @@ struct UpPlan: Sendable {
     func prepare(
         _ host: ToolHost, entropy: any Entropy, now: Timestamp
     ) throws(ToolFailure) {
-        guard !host.fileSystem.exists(markPath) else { return }
+        guard !host.fileSystem.exists(markPath) else { return try relocate(host) }
         let clusterID = UUID.random { entropy.next() }.description
         let controllers = nodes.map { node in
             StorageFormat.InitialController(
@@ -93,6 +110,21 @@ struct UpPlan: Sendable {
             _ = try format.run(on: host.fileSystem, entropy: entropy, now: now)
         }
         // Last: a directory that has it is whole.
+        try host.write(mark, to: markPath, in: directory)
+    }
+
+    /// Updates the paths in the configuration files after the directory was moved or copied. Without this, a
+    /// copy would use the original's data.
+    private func relocate(_ host: ToolHost) throws(ToolFailure) {
+        guard let previous = try host.properties(ofFile: markPath)["directory"],
+            previous != directory
+        else { return }
+        for node in nodes {
+            let text = try host.text(ofFile: node.configuration)
+                .replacing("=\(previous)/node-", with: "=\(directory)/node-")
+                .replacing(",\(previous)/node-", with: ",\(directory)/node-")
+            try host.write(text, to: node.configuration, in: node.directory)
+        }
         try host.write(mark, to: markPath, in: directory)
     }
 
@@ -115,6 +147,8 @@ struct UpPlan: Sendable {
             transaction.state.log.min.isr=\(max(1, replicas - 1))
             share.coordinator.state.topic.replication.factor=\(replicas)
             share.coordinator.state.topic.min.isr=\(max(1, replicas - 1))
+            # Return leadership to a restarted node within seconds. The default is 300.
+            leader.imbalance.check.interval.seconds=3
             http.listener=127.0.0.1:\(node.httpPort)
 
             """

@@ -1,0 +1,99 @@
+internal import Client
+internal import Model
+
+extension ClusterProbe {
+    /// Adds the watched topics to `facts`, as the server at `source` describes them.
+    func addTopics(
+        to facts: inout ClusterFacts, from source: ServerAddress, skipsListing: Bool
+    ) async {
+        let described: [TopicDescription]
+        do {
+            described = try await watchedTopics(at: source, skipsListing: skipsListing)
+        } catch {
+            facts.topicsFailure = error
+            return
+        }
+        let underReplicated = described.filter { topic in
+            topic.partitions.contains { $0.inSyncReplicas.count < $0.replicas.count }
+        }.map(\.name)
+        var minimums: [String: String] = [:]
+        let result = await request(to: source) { admin throws(ClientError) in
+            try await admin.topicConfig("min.insync.replicas", of: underReplicated)
+        }
+        switch result {
+        case .success(let values): minimums = values
+        case .failure(let error): facts.topicsFailure = error
+        }
+        facts.topics = described.map { topic in
+            ClusterFacts.Topic(
+                description: topic, minInSync: minimums[topic.name].flatMap { Int($0) },
+                allowsUncleanElection: false)
+        }
+        let offsetsTopic = WatchedTopics.offsetsTopic
+        if topics.usesGroups, !skipsListing, !deniedTopics.contains(offsetsTopic),
+            !described.contains(where: { $0.name == offsetsTopic })
+        {
+            await addOffsetsReplicationFactor(to: &facts)
+        }
+    }
+
+    private func watchedTopics(
+        at source: ServerAddress, skipsListing: Bool
+    ) async throws(ClientError) -> [TopicDescription] {
+        if case .named(let names) = topics.selection {
+            let internalTopics = topics.usesGroups ? [WatchedTopics.offsetsTopic] : []
+            return try await describe(Set(names + internalTopics).sorted(), at: source)
+        }
+        guard !skipsListing else { return [] }
+        let all = try await request(to: source) { admin throws(ClientError) in
+            try await admin.listTopics()
+        }.get()
+        let isWatched = topics.predicate()
+        let watched = all.filter { isWatched($0.name) }
+        // Metadata omits the eligible leader replicas, which identify the broker that an offline partition needs.
+        let offline = watched.filter { $0.partitions.contains { $0.leader == .none } }
+        let details = Dictionary(
+            try await describe(offline.map(\.name), at: source).map { ($0.name, $0) },
+            uniquingKeysWith: { $1 })
+        return watched.map { details[$0.name] ?? $0 }
+    }
+
+    /// Describes the topics that exist and that the client may describe.
+    private func describe(
+        _ names: [String], at source: ServerAddress
+    ) async throws(ClientError) -> [TopicDescription] {
+        let allowed = names.filter { !deniedTopics.contains($0) }
+        let results = try await request(to: source) { admin throws(ClientError) in
+            try await admin.describeTopics(allowed)
+        }.get()
+        var described: [TopicDescription] = []
+        for (name, result) in results {
+            switch result {
+            case .success(let topic): described.append(topic)
+            case .failure(.refused(.topicAuthorizationFailed, _)): deniedTopics.insert(name)
+            // The tool itself reports a topic that is missing or invalid.
+            case .failure: break
+            }
+        }
+        return described
+    }
+
+    /// Reads `offsets.topic.replication.factor`. If it exceeds the number of brokers, the offsets topic cannot
+    /// be created and every group request is retried forever.
+    private func addOffsetsReplicationFactor(to facts: inout ClusterFacts) async {
+        let key = "offsets.topic.replication.factor"
+        let reach = facts.reach
+        guard let node = facts.serving.first(where: { reach[$0.id] == .answers }) else { return }
+        let result = await request(to: node.address) { admin throws(ClientError) in
+            try await admin.describeConfigs([ConfigResource(.broker, String(node.id.rawValue))])
+        }
+        switch result {
+        case .success(let described):
+            let entry = described.first?.entries.first { $0.name == key }
+            guard let factor = entry?.value.flatMap({ Int($0) }) else { return }
+            facts.numbers = [.init(broker: node.id, settings: [key: factor])]
+        case .failure(.refused): deniedTopics.insert(WatchedTopics.offsetsTopic)
+        case .failure(let error): facts.topicsFailure = error
+        }
+    }
+}

@@ -1,0 +1,252 @@
+internal import Client
+internal import Model
+internal import Platform
+
+/// A health check of a cluster that finishes within seconds, whatever state the cluster is in.
+///
+/// Each round sends DescribeCluster and then DescribeQuorum to the bootstrap servers and to every unfenced
+/// broker, in parallel. The probe uses only standard requests, so it also works against Apache Kafka. It has
+/// its own connections, because a request that a broker forwards to a lost quorum blocks its connection.
+/// Callers run one round at a time.
+actor ClusterProbe {
+    /// The outcome of one round.
+    enum Outcome: Sendable {
+        case facts(ClusterFacts)
+        /// No server responded.
+        case unreachable([ProbeRound.Failure])
+        /// The servers cannot be inspected: authentication failed, or they are too old.
+        case rejected(ClientError)
+
+        /// An additional pause before the next round, which limits the Metadata traffic on a large cluster.
+        var extraPause: Duration {
+            guard case .facts(let facts) = self else { return .zero }
+            let partitions = facts.topics.reduce(0) { $0 + $1.description.partitions.count }
+            return .microseconds(50) * partitions
+        }
+
+        /// Returns the facts, or throws the reason why there are none.
+        func get() throws(ToolFailure) -> ClusterFacts {
+            switch self {
+            case .facts(let facts): return facts
+            case .rejected(let error): throw ToolFailure(error)
+            case .unreachable(let failures):
+                throw .failed(Diagnosis.noServer(failures).lines.joined(separator: "\n"))
+            }
+        }
+    }
+
+    private enum Response: Sendable {
+        case cluster(ServerAddress, Result<ClusterDescription, ClientError>)
+        case quorum(ServerAddress, Result<QuorumDescription, ClientError>)
+    }
+
+    /// The timeout of a request, including the connection setup and authentication.
+    static let requestTimeout = Duration.milliseconds(2_500)
+    /// The timeout of DescribeQuorum. The probe retries it once, with `quorumRetryTimeout`.
+    static let quorumTimeout = Duration.milliseconds(1_500)
+    static let quorumRetryTimeout = Duration.seconds(1)
+    /// How long a failure must last before it is reported. A normal failover is over by then.
+    static let confirmationTime = Duration.seconds(2)
+    /// The pause between rounds while a failure is not confirmed yet.
+    static let confirmationInterval = Duration.milliseconds(200)
+
+    let topics: WatchedTopics
+    private let configuration: ClientConfiguration
+    private let runtime: ClientRuntime
+    private var connections: [ServerAddress: Admin] = [:]
+    /// The brokers of the previous round. They keep the probe working when the bootstrap servers fail.
+    private var knownBrokers: [ServerAddress] = []
+    private var failingSince: [ServerAddress: Instant] = [:]
+    /// Set once DescribeQuorum was denied. Repeating the request would fill the broker's authorizer log.
+    private var quorumDenial: ClientError?
+    /// The topics that the client is not authorized to describe, which are skipped for the same reason.
+    var deniedTopics: Set<String> = []
+
+    init(_ configuration: ClientConfiguration, runtime: ClientRuntime, topics: WatchedTopics) {
+        self.configuration = configuration
+        self.runtime = runtime
+        self.topics = topics
+    }
+
+    /// Runs rounds until the cluster is healthy or a failure has lasted for `confirmationTime`.
+    func confirmedResult() async -> Outcome {
+        let start = SystemClock.monotonic()
+        while true {
+            let outcome = await run()
+            guard !HealthAssessment(outcome).suspected.isEmpty,
+                SystemClock.monotonic() - start < Self.confirmationTime,
+                await pause(for: Self.confirmationInterval)
+            else { return outcome }
+        }
+    }
+
+    /// Runs one round.
+    ///
+    /// - Parameter isQuick: if true, the round skips the listing of all topics while every broker is healthy.
+    func run(isQuick: Bool = false) async -> Outcome {
+        let start = SystemClock.monotonic()
+        var round = ProbeRound(isControllers: configuration.endpointType == .controllers)
+        round = await query(
+            configuration.bootstrapServers + knownBrokers, extending: round,
+            quorumTimeout: Self.quorumTimeout)
+        if round.hasFailures, SystemClock.monotonic() - start > Self.quorumRetryTimeout {
+            // The early responses are outdated by now: an election or a fencing may have completed.
+            round = await query(
+                round.responsive.map(\.address), extending: round,
+                quorumTimeout: Self.quorumRetryTimeout)
+        }
+        let now = SystemClock.monotonic()
+        // Timeouts count from the start of the round, so that a slow failure is not mistaken for a new one.
+        failingSince = Dictionary(
+            uniqueKeysWithValues: round.failures.map {
+                ($0.address, failingSince[$0.address] ?? start)
+            })
+        guard let source = round.source,
+            var facts = round.facts(
+                failingFor: failingSince.mapValues { now - $0 }, now: SystemClock.wall())
+        else {
+            let rejection = round.failures.first { !$0.error.isRetriable && !$0.error.isTimeout }
+            return rejection.map { .rejected($0.error) } ?? .unreachable(round.failures)
+        }
+        knownBrokers = round.required
+        guard !round.isControllers else {
+            // Clients do not need to reach every controller, so only the quorum's state matters.
+            if !facts.isQuorumLost { facts.reach = [:] }
+            return .facts(facts)
+        }
+        await checkSharedAddresses(&facts)
+        let isHealthy = !round.hasFailures && facts.serving.count == facts.cluster.nodes.count
+        await addTopics(to: &facts, from: source.address, skipsListing: isQuick && isHealthy)
+        return .facts(facts)
+    }
+
+    /// Closes all connections.
+    func close() async {
+        for address in Array(connections.keys) { await disconnect(address) }
+    }
+
+    // MARK: Requests
+
+    /// Sends requests to one server. After a timeout the connection is closed, because later responses would
+    /// queue behind the missing one.
+    func request<R: Sendable>(
+        to address: ServerAddress, _ body: @Sendable (Admin) async throws(ClientError) -> R
+    ) async -> Result<R, ClientError> {
+        await send(over: connection(to: address), to: address, body)
+    }
+
+    private func send<R: Sendable>(
+        over admin: Admin, to address: ServerAddress,
+        _ body: @Sendable (Admin) async throws(ClientError) -> R
+    ) async -> Result<R, ClientError> {
+        do {
+            return .success(try await body(admin))
+        } catch {
+            if case .refused = error { return .failure(error) }
+            if case .unsupportedVersion = error { return .failure(error) }
+            if connections[address] === admin { await disconnect(address) }
+            return .failure(error)
+        }
+    }
+
+    private func connection(to address: ServerAddress) -> Admin {
+        if let admin = connections[address] { return admin }
+        var direct = configuration
+        direct.bootstrapServers = [address]
+        direct.isDirect = true
+        direct.operationTimeout = Self.requestTimeout
+        // The shorter connect timeout distinguishes an unreachable server from a frozen one.
+        direct.connectTimeout = Self.requestTimeout - .milliseconds(100)
+        direct.greetingTimeout = Self.requestTimeout * 2
+        direct.requestTimeout = Self.requestTimeout * 2
+        direct.patience = Self.requestTimeout * 2
+        direct.retryBackoff = .milliseconds(10)
+        let admin = Admin(direct, runtime: runtime)
+        connections[address] = admin
+        return admin
+    }
+
+    private func disconnect(_ address: ServerAddress) async {
+        await connections.removeValue(forKey: address)?.close()
+    }
+
+    /// Queries `seeds`, and every broker that the responses name, until the round is complete.
+    private func query(
+        _ seeds: [ServerAddress], extending previous: ProbeRound, quorumTimeout: Duration
+    ) async -> ProbeRound {
+        await withTaskGroup(of: Response.self) { group in
+            var round = previous
+            var outstanding: Set<ServerAddress> = []
+            var next = seeds
+            for address in seeds { (round.clusters[address], round.quorums[address]) = (nil, nil) }
+            while true {
+                for address in next where round.clusters[address] == nil {
+                    guard outstanding.insert(address).inserted else { continue }
+                    if !round.addresses.contains(address) { round.addresses.append(address) }
+                    let admin = connection(to: address)
+                    group.addTask { await self.describeCluster(admin, at: address) }
+                }
+                guard !round.isComplete, let response = await group.next() else { break }
+                switch response {
+                case .cluster(let address, .success(let cluster)):
+                    round.clusters[address] = .success(cluster)
+                    let admin = connection(to: address)
+                    group.addTask { await self.describeQuorum(admin, at: address, quorumTimeout) }
+                case .cluster(let address, let failure):
+                    round.clusters[address] = failure
+                    outstanding.remove(address)
+                case .quorum(let address, let result):
+                    round.quorums[address] = result
+                    outstanding.remove(address)
+                }
+                next = round.required
+            }
+            // Closing a connection fails its request, which lets the task group finish.
+            for address in outstanding { await disconnect(address) }
+            return round
+        }
+    }
+
+    private func describeCluster(_ admin: Admin, at address: ServerAddress) async -> Response {
+        let includesFenced = configuration.endpointType == .brokers
+        let result = await send(over: admin, to: address) { admin throws(ClientError) in
+            do throws(ClientError) {
+                return try await admin.describeCluster(includingFenced: includesFenced)
+            } catch {
+                // Kafka lists fenced brokers only since 4.0 (KIP-1073).
+                guard case .unsupportedVersion = error else { throw error }
+                return try await admin.describeCluster()
+            }
+        }
+        return .cluster(address, result)
+    }
+
+    private func describeQuorum(
+        _ admin: Admin, at address: ServerAddress, _ timeout: Duration
+    ) async -> Response {
+        // The controller authorizes the request, so a lost quorum causes a timeout even without the permission.
+        if let quorumDenial, !knownBrokers.contains(where: { failingSince[$0] != nil }) {
+            return .quorum(address, .failure(quorumDenial))
+        }
+        let result = await send(over: admin, to: address) { admin throws(ClientError) in
+            try await admin.describeQuorum(within: timeout)
+        }
+        if case .failure(let error) = result, case .refused(.clusterAuthorizationFailed, _) = error
+        {
+            quorumDenial = error
+        }
+        return .quorum(address, result)
+    }
+
+    /// Finds out which broker really listens at an address that several brokers advertise.
+    private func checkSharedAddresses(_ facts: inout ClusterFacts) async {
+        let responding = facts.serving.filter { facts.reach[$0.id] == .answers }
+        for node in responding where responding.count(where: { $0.address == node.address }) > 1 {
+            let result = await request(to: node.address) { admin throws(ClientError) in
+                try await admin.probe(for: node.id, within: Self.requestTimeout)
+            }
+            guard case .success(let identity) = result else { return }
+            if !identity.isExpected { facts.reach[node.id] = .otherNode }
+        }
+    }
+}

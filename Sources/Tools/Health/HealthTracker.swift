@@ -1,0 +1,88 @@
+internal import Client
+internal import Model
+
+/// The findings of one probe round, classified by how soon a tool reports them.
+struct HealthAssessment: Sendable {
+    /// Failures that the probe inferred from connection errors and timeouts. A normal failover causes these
+    /// briefly, so they are reported only if they persist.
+    var suspected: [Finding] = []
+    /// Brokers that the controller has fenced. Clients are not necessarily affected.
+    var fenced: [Finding] = []
+    /// Partitions that are unavailable according to the controller.
+    var unavailable: [Finding] = []
+    var isQuorumLost = false
+
+    /// All findings, causes first.
+    var all: [Finding] { suspected + fenced + unavailable }
+}
+
+extension HealthAssessment {
+    init(_ outcome: ClusterProbe.Outcome) {
+        self.init()
+        switch outcome {
+        case .rejected: break
+        case .unreachable(let failures): suspected = [Diagnosis.noServer(failures)]
+        case .facts(let facts) where facts.isQuorumLost:
+            // This finding names the unavailable nodes. The partition metadata is stale.
+            suspected = Diagnosis.quorumLoss(facts)
+            isQuorumLost = true
+        case .facts(let facts):
+            let brokers = Diagnosis.listeners(facts)
+            suspected =
+                brokers.filter { $0.check != "fenced-broker" } + Diagnosis.isolation(facts)
+                + Diagnosis.tooMany(facts, facts.cluster.nodes.count)
+            fenced = brokers.filter { $0.check == "fenced-broker" }
+            unavailable =
+                Diagnosis.leaderless(facts)
+                + Diagnosis.underReplicated(facts).filter { $0.check == "below-min-isr" }
+        }
+    }
+}
+
+/// The state machine that decides what the `HealthMonitor` prints, and when. It performs no I/O.
+struct HealthTracker: Sendable {
+    /// The maximum number of findings that are printed after one round.
+    static let findingsMax = 5
+    /// The maximum number of findings that are remembered as printed. Further ones are not printed until the
+    /// cluster has recovered.
+    static let reportedMax = 50
+
+    private let started: Instant
+    /// The start of the first of the consecutive rounds with a suspected failure.
+    private var suspectedSince: Instant?
+    private var reported: Set<String> = []
+
+    /// True while a suspected failure is too recent to be reported.
+    private(set) var isConfirming = false
+
+    init(started: Instant) { self.started = started }
+
+    /// Records a round and returns the lines to print. Each finding is printed once per outage.
+    mutating func record(
+        _ assessment: HealthAssessment, from start: Instant, to end: Instant
+    ) -> [String] {
+        suspectedSince = assessment.suspected.isEmpty ? nil : suspectedSince ?? start
+        isConfirming = suspectedSince.map { end - $0 < ClusterProbe.confirmationTime } ?? false
+        guard !isConfirming else { return [] }
+        let findings = assessment.all
+        guard !findings.isEmpty else {
+            defer { reported = [] }
+            return reported.isEmpty ? [] : ["info: The cluster has recovered."]
+        }
+        // A fenced broker alone does not concern a command that finishes promptly.
+        let isOnlyFenced = findings.count == assessment.fenced.count
+        if isOnlyFenced, end - started < ClusterProbe.confirmationTime { return [] }
+        var lines: [String] = []
+        let fresh = findings.filter { !reported.contains($0.what) }
+        for finding in fresh.prefix(Self.findingsMax) where reported.count < Self.reportedMax {
+            reported.insert(finding.what)
+            // The command continues, so the finding is a warning here.
+            lines +=
+                Finding(
+                    .warning, finding.check, finding.what, evidence: finding.evidence,
+                    remedy: finding.remedy
+                ).lines
+        }
+        return lines
+    }
+}

@@ -1,0 +1,134 @@
+internal import Client
+internal import Model
+
+/// The responses of one round of a `ClusterProbe`, and their interpretation. This type performs no I/O.
+struct ProbeRound: Sendable {
+    /// A server that did not describe its cluster.
+    struct Failure: Hashable, Sendable {
+        let address: ServerAddress
+        let error: ClientError
+    }
+
+    /// The maximum number of brokers that one round connects to.
+    static let brokersMax = 64
+    /// A broker counts as running if it fetched the metadata log at least this long after connections to it
+    /// began to fail. The margin covers the transit time of the DescribeQuorum response.
+    static let livenessMargin = Duration.milliseconds(500)
+
+    /// True if the servers are controllers (`--bootstrap-controller`).
+    let isControllers: Bool
+    /// The servers that were contacted, bootstrap servers first.
+    var addresses: [ServerAddress] = []
+    /// The DescribeCluster result of each server.
+    var clusters: [ServerAddress: Result<ClusterDescription, ClientError>] = [:]
+    /// The DescribeQuorum result of each server that described its cluster.
+    var quorums: [ServerAddress: Result<QuorumDescription, ClientError>] = [:]
+
+    /// The servers that responded and belong to the same cluster as the first of them.
+    var responsive: [(address: ServerAddress, cluster: ClusterDescription)] {
+        var found: [(address: ServerAddress, cluster: ClusterDescription)] = []
+        for address in addresses {
+            guard case .success(let cluster)? = clusters[address] else { continue }
+            guard cluster.clusterID == found.first?.cluster.clusterID ?? cluster.clusterID else {
+                continue
+            }
+            found.append((address, cluster))
+        }
+        return found
+    }
+
+    /// The servers that failed.
+    var failures: [Failure] {
+        addresses.compactMap { address in
+            guard case .failure(let error)? = clusters[address] else { return nil }
+            return Failure(address: address, error: error)
+        }
+    }
+
+    /// The server with the most recent metadata: the quorum's leader if it is a broker, otherwise a server
+    /// that reaches the quorum, otherwise any server.
+    var source: (address: ServerAddress, cluster: ClusterDescription)? {
+        let all = responsive
+        let connected = all.filter { leader(through: $0.address) != nil }
+        let onLeader = connected.first { server in
+            let leader = leader(through: server.address)
+            return server.cluster.nodes.contains { $0.id == leader && $0.address == server.address }
+        }
+        return onLeader ?? connected.first ?? all.first
+    }
+
+    /// The advertised addresses of the brokers that should be serving clients.
+    var required: [ServerAddress] {
+        (source?.cluster.nodes ?? []).filter { !$0.isFenced }.prefix(Self.brokersMax).map(\.address)
+    }
+
+    /// True once the outstanding requests cannot change the result. A frozen bootstrap server that is already
+    /// fenced therefore does not delay the round.
+    var isComplete: Bool {
+        guard let source else { return false }
+        if isControllers, leader(through: source.address) != nil { return true }
+        return required.allSatisfy { clusters[$0] != nil }
+            && responsive.allSatisfy { quorums[$0.address] != nil }
+    }
+
+    /// True if a broker that should be serving failed, or if a server found no active controller.
+    var hasFailures: Bool {
+        let required = required
+        return failures.contains { required.contains($0.address) }
+            || quorums.keys.contains(where: foundNoController)
+    }
+
+    /// Interprets the responses. Returns nil if no server responded.
+    ///
+    /// - Parameter failingFor: how long each address has been failing without interruption.
+    func facts(failingFor: [ServerAddress: Duration], now: Timestamp) -> ClusterFacts? {
+        guard let source else { return nil }
+        var facts = ClusterFacts(cluster: source.cluster, now: now)
+        facts.quorum = quorums[source.address] ?? .failure(.closed)
+        for node in facts.serving {
+            let reach = reach(of: node, failingFor: failingFor[node.address] ?? .zero, facts)
+            facts.reach[node.id] = reach
+        }
+        if !isControllers, leader(through: source.address) != nil, !facts.isQuorumLost {
+            facts.isolated = source.cluster.nodes.filter { foundNoController($0.address) }.map(\.id)
+        }
+        return facts
+    }
+
+    private func leader(through address: ServerAddress) -> BrokerID? {
+        guard case .success(let quorum)? = quorums[address] else { return nil }
+        return quorum.leaderID
+    }
+
+    private func foundNoController(_ address: ServerAddress) -> Bool {
+        guard case .failure(let error)? = quorums[address] else { return false }
+        return error.indicatesNoController
+    }
+
+    private func reach(
+        of node: NodeDescription, failingFor: Duration, _ facts: ClusterFacts
+    ) -> ClusterFacts.Reach {
+        switch clusters[node.address] {
+        case nil, .failure(.notLoggedIn)?, .failure(.unsupportedVersion)?: return .notAsked
+        case .success(let cluster)?:
+            return cluster.clusterID == facts.cluster.clusterID
+                ? .answers : .otherCluster(cluster.clusterID)
+        case .failure(let error)?:
+            if error.isTimeout { return .hangs(reason: error.probeReason) }
+            return isRunning(node, failingFor: failingFor, facts)
+                ? .silent(reason: error.probeReason) : .down(reason: error.probeReason)
+        }
+    }
+
+    /// Distinguishes a wrong advertised address from a dead broker. The connection error is the same for both.
+    private func isRunning(
+        _ node: NodeDescription, failingFor: Duration, _ facts: ClusterFacts
+    ) -> Bool {
+        if case .success(let quorum) = facts.quorum, let age = quorum.timeSinceFetch(of: node.id) {
+            return age <= QuorumDescription.fetchTimeout && age + Self.livenessMargin < failingFor
+        }
+        // A bootstrap server responded. If no advertised address does, those addresses must be wrong.
+        let responding = responsive.map(\.address)
+        return !facts.isQuorumLost && !required.contains(where: responding.contains)
+    }
+}

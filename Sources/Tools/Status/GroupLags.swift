@@ -1,0 +1,116 @@
+internal import Client
+internal import Model
+
+/// The lag of a cluster's groups, as far as the reachable brokers report it. Share groups are not included.
+struct GroupLags: Sendable {
+    /// One group's committed offsets and lag.
+    struct Group: Sendable {
+        let id: String
+        let state: String
+        let committed: [TopicPartition: Offset]
+        /// The number of offsets between the committed offsets and the high watermarks.
+        var lag: Int64 = 0
+        /// The number of partitions whose high watermark is unknown, so that `lag` is a lower bound.
+        var unknownPartitions = 0
+    }
+
+    /// The maximum number of groups whose offsets are fetched from one coordinator.
+    static let groupsPerBrokerMax = 1_000
+
+    /// Sorted by descending lag.
+    var groups: [Group] = []
+    /// The reasons why groups may be missing.
+    var gaps: [String] = []
+
+    /// Fetches the committed offsets and high watermarks from all reachable brokers in parallel.
+    static func fetch(_ facts: ClusterFacts, using probe: ClusterProbe) async -> GroupLags {
+        let reachable = facts.serving.filter { facts.reach[$0.id] == .answers }
+        var result = GroupLags()
+        for part in await onEach(reachable, { await committedOffsets(at: $0, probe) }) {
+            // While a coordinator moves, two brokers can list the same group.
+            let known = Set(result.groups.map(\.id))
+            result.groups += part.groups.filter { !known.contains($0.id) }
+            result.gaps += part.gaps
+        }
+        result.gaps += facts.serving.filter { !reachable.contains($0) }.map {
+            "broker \($0.id.rawValue) was not reached"
+        }
+        let leaders = Dictionary(
+            facts.partitions.map { topic, partition in
+                (TopicPartition(topic.description.name, partition.partition), partition.leader)
+            }, uniquingKeysWith: { $1 })
+        let consumed = Set(result.groups.flatMap(\.committed.keys))
+        let ends = await onEach(reachable) { node in
+            await highWatermarks(of: consumed.filter { leaders[$0] == node.id }, at: node, probe)
+        }
+        result.computeLags(Dictionary(ends.joined(), uniquingKeysWith: { $1 }))
+        return result
+    }
+
+    /// Sets each group's lag and sorts the groups.
+    mutating func computeLags(_ highWatermarks: [TopicPartition: Offset]) {
+        for index in groups.indices {
+            for (partition, committed) in groups[index].committed {
+                guard let end = highWatermarks[partition] else {
+                    groups[index].unknownPartitions += 1
+                    continue
+                }
+                guard committed >= .zero, end > committed else { continue }
+                let (sum, overflow) = groups[index].lag.addingReportingOverflow(end - committed)
+                groups[index].lag = overflow ? .max : sum
+            }
+        }
+        groups.sort { ($1.lag, $0.id) < ($0.lag, $1.id) }
+    }
+
+    /// Runs `body` for all nodes in parallel, and returns the results in the order of the node IDs.
+    private static func onEach<R: Sendable>(
+        _ nodes: [NodeDescription], _ body: @escaping @Sendable (NodeDescription) async -> R
+    ) async -> [R] {
+        await withTaskGroup(of: (BrokerID, R).self) { group in
+            for node in nodes { group.addTask { (node.id, await body(node)) } }
+            var results: [(BrokerID, R)] = []
+            for await result in group { results.append(result) }
+            return results.sorted { $0.0 < $1.0 }.map(\.1)
+        }
+    }
+
+    private static func committedOffsets(
+        at node: NodeDescription, _ probe: ClusterProbe
+    ) async -> GroupLags {
+        var result = GroupLags()
+        let broker = "broker \(node.id.rawValue)"
+        do throws(ClientError) {
+            let listed = try await probe.request(to: node.address) { admin throws(ClientError) in
+                try await admin.listGroups(on: node.id)
+            }.get().filter { $0.type != "Share" }
+            if listed.count > groupsPerBrokerMax {
+                result.gaps.append("\(broker) has more than \(groupsPerBrokerMax) groups")
+            }
+            for group in listed.prefix(groupsPerBrokerMax) {
+                let offsets = try await probe.request(to: node.address) {
+                    admin throws(ClientError) in try await admin.listGroupOffsets(group.id)
+                }.get()
+                result.groups.append(
+                    Group(id: group.id, state: group.state, committed: offsets.mapValues(\.offset)))
+            }
+        } catch {
+            result.gaps.append("\(broker): \(error.probeReason)")
+        }
+        return result
+    }
+
+    /// Returns the high watermarks that a leader reports. The caller counts the missing ones as unknown.
+    private static func highWatermarks(
+        of partitions: Set<TopicPartition>, at node: NodeDescription, _ probe: ClusterProbe
+    ) async -> [(TopicPartition, Offset)] {
+        let result = await probe.request(to: node.address) { admin throws(ClientError) in
+            try await admin.listOffsets(partitions.sorted().map { ($0, .latest) })
+        }
+        guard case .success(let listed) = result else { return [] }
+        return listed.compactMap { partition, result in
+            guard case .success(let found) = result else { return nil }
+            return (partition, found.offset)
+        }
+    }
+}

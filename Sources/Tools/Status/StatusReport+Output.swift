@@ -1,0 +1,137 @@
+internal import Client
+internal import Model
+
+extension StatusReport {
+    /// The maximum number of partitions, and of groups, in the text. The JSON object lists all of them.
+    static let rowsMax = 5
+
+    /// The report as text.
+    var lines: [String] {
+        let sections = [
+            ["Cluster \(facts.cluster.clusterID): \(health.rawValue)", quorumLine],
+            problems.prefix(Self.rowsMax).flatMap(\.lines), nodeLines, partitionLines, groupLines,
+        ]
+        return Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
+    }
+
+    private var quorumLine: String {
+        guard let quorum else {
+            guard !facts.isQuorumLost, case .failure(let error) = facts.quorum else {
+                return "Quorum: no leader; the leaders and replicas below are stale"
+            }
+            return "Quorum: unknown (\(error.description))"
+        }
+        let count = quorum.voters.count
+        return "Quorum: leader \(quorum.leaderID.rawValue), epoch \(quorum.leaderEpoch.rawValue), "
+            + "\(count - quorum.absentVoters.count) of \(count) voters active"
+    }
+
+    private var nodeLines: [String] {
+        let rows = nodes.map { node in
+            [
+                String(node.id.rawValue), node.address ?? "-", node.state, node.quorumRole ?? "-",
+                String(node.leaders), String(node.replicas),
+            ]
+        }
+        return Format.aligned(
+            [["NODE", "ADDRESS", "STATE", "QUORUM", "LEADERS", "REPLICAS"]] + rows)
+    }
+
+    private var partitionLines: [String] {
+        func ids(_ brokers: [BrokerID]) -> String {
+            brokers.isEmpty ? "-" : brokers.map { String($0.rawValue) }.joined(separator: ",")
+        }
+        let summary =
+            "Partitions: \(facts.partitions.count) total, \(partitions.count) under-replicated, "
+            + "\(count(.underMinISR)) under min ISR, \(count(.offline)) offline"
+        let rows = partitions.map { entry in
+            let partition = entry.description
+            return [
+                "\(entry.topic)-\(partition.partition)", entry.state.rawValue,
+                partition.leader == .none ? "none" : ids([partition.leader]),
+                ids(partition.replicas), ids(partition.inSyncReplicas),
+            ]
+        }
+        return [summary] + Self.table(["PARTITION", "STATE", "LEADER", "REPLICAS", "ISR"], rows)
+    }
+
+    private var groupLines: [String] {
+        let lagging = groups.groups.count { $0.lag > 0 }
+        let gaps =
+            groups.gaps.isEmpty ? "" : " (incomplete: \(groups.gaps.joined(separator: "; ")))"
+        let rows = laggingGroups.map { group in
+            let unknown = " + unknown in \(group.unknownPartitions) partitions"
+            return [
+                group.id, group.state,
+                String(group.lag) + (group.unknownPartitions > 0 ? unknown : ""),
+            ]
+        }
+        return ["Groups: \(groups.groups.count) total, \(lagging) lagging\(gaps)"]
+            + Self.table(["GROUP", "STATE", "LAG"], rows)
+    }
+
+    private static func table(_ header: [String], _ rows: [[String]]) -> [String] {
+        guard !rows.isEmpty else { return [] }
+        let more = rows.count > rowsMax ? ["... and \(rows.count - rowsMax) more (see --json)"] : []
+        return (Format.aligned([header] + rows.prefix(rowsMax)) + more).map { "  " + $0 }
+    }
+
+    private func count(_ state: Partition.State) -> Int { partitions.count { $0.state == state } }
+
+    // MARK: JSON
+
+    /// The report as a JSON object.
+    var json: JSONPiece {
+        [
+            "clusterId": facts.cluster.clusterID, "health": health.rawValue, "quorum": quorumJSON,
+            "nodes": nodes.map(Self.json(of:)), "partitionCount": facts.partitions.count,
+            "underReplicatedPartitions": partitions.map(Self.json(of:)),
+            "groupCount": groups.groups.count, "laggingGroups": laggingGroups.map(Self.json(of:)),
+            "groupErrors": groups.gaps, "problems": problems.map(\.json),
+        ]
+    }
+
+    private var quorumJSON: JSONPiece {
+        let state = facts.isQuorumLost ? "no-leader" : quorum == nil ? "unknown" : "available"
+        return [
+            "state": state, "leaderId": quorum?.leaderID,
+            "leaderEpoch": quorum?.leaderEpoch.rawValue, "voters": quorum?.voters.map(\.id),
+            "absentVoters": quorum?.absentVoters,
+        ]
+    }
+
+    private static func json(of node: Node) -> JSONPiece {
+        [
+            "id": node.id, "address": node.address, "state": node.state,
+            "quorumRole": node.quorumRole, "leaders": node.leaders, "replicas": node.replicas,
+        ]
+    }
+
+    private static func json(of entry: Partition) -> JSONPiece {
+        let partition = entry.description
+        return [
+            "topic": entry.topic, "partition": partition.partition, "state": entry.state.rawValue,
+            "leader": partition.leader, "replicas": partition.replicas,
+            "isr": partition.inSyncReplicas,
+        ]
+    }
+
+    private static func json(of group: GroupLags.Group) -> JSONPiece {
+        [
+            "group": group.id, "state": group.state, "lag": group.lag,
+            "partitionsWithUnknownLag": group.unknownPartitions,
+        ]
+    }
+}
+
+extension Format {
+    /// Aligns rows of equal length in columns that are two spaces apart.
+    static func aligned(_ rows: [[String]]) -> [String] {
+        let widths = (rows.first ?? []).indices.map { column in
+            rows.map { $0[column].count }.max() ?? 0
+        }
+        return rows.map { row in
+            (zip(row.dropLast(), widths).map(left) + row.suffix(1)).joined(separator: "  ")
+        }
+    }
+}

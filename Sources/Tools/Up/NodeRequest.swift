@@ -1,0 +1,62 @@
+internal import Model
+internal import Platform
+internal import Ports
+
+/// A request from `martlet up --kill` or `--start` to the `martlet up` process that supervises the cluster.
+///
+/// The request is an empty file in the node's directory. The supervisor deletes the file once it has carried
+/// out the request. File permissions therefore decide which users can control the cluster.
+enum NodeRequest: String, CaseIterable, Sendable {
+    case kill
+    case start
+
+    /// How often the supervisor looks for requests, and the requester for their completion.
+    static let pollInterval = Duration.milliseconds(50)
+    /// How long the requester waits for the supervisor.
+    static let timeout = Duration.seconds(5)
+
+    /// The path of the request file.
+    func path(in nodeDirectory: String) -> String { "\(nodeDirectory)/\(rawValue).request" }
+
+    /// The shell command that submits this request from any working directory.
+    func command(node: String, program: String, directory: String) -> String {
+        "\(Self.quoted(program)) up --dir \(Self.quoted(directory)) --\(rawValue) \(node)"
+    }
+
+    /// Submits the request and waits until the supervisor has carried it out.
+    func submit(node id: Int32, in directory: String, on host: ToolHost) async throws(ToolFailure) {
+        let nodeDirectory = "\(directory)/node-\(id)"
+        guard host.fileSystem.exists(nodeDirectory) else {
+            throw .failed(
+                "There is no node \(id) in \(directory). Pass the --dir of the running `martlet up`."
+            )
+        }
+        let path = path(in: nodeDirectory)
+        try host.write("", to: path, in: nodeDirectory)
+        let deadline = SystemClock.monotonic() + Self.timeout
+        while host.fileSystem.exists(path) {
+            guard SystemClock.monotonic() < deadline, !Interruption.hasCome else {
+                try Self.delete(path, on: host)
+                throw .failed(
+                    "No `martlet up` is running in \(directory). Start the cluster with: "
+                        + "martlet up --dir \(Self.quoted(directory))")
+            }
+            await pause(for: Self.pollInterval)
+        }
+        host.output.line(self == .kill ? "Node \(id) is stopped." : "Node \(id) is started.")
+    }
+
+    /// Deletes a request file, if it exists.
+    static func delete(_ path: String, on host: ToolHost) throws(ToolFailure) {
+        do { try host.fileSystem.remove(path) } catch {
+            guard error.kind == .notFound else {
+                throw .failed("\(path) cannot be deleted: \(error.reason)")
+            }
+        }
+    }
+
+    private static func quoted(_ word: String) -> String {
+        let isPlain = word.allSatisfy { $0.isLetter || $0.isNumber || "/._-+".contains($0) }
+        return isPlain ? word : "'" + word.replacing("'", with: "'\\''") + "'"
+    }
+}

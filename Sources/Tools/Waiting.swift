@@ -1,0 +1,31 @@
+internal import Bytes
+internal import Platform
+
+/// Suspends the current task. Returns false if the task was cancelled first.
+@discardableResult
+func pause(for duration: Duration) async -> Bool {
+    do {
+        try await Task.sleep(for: duration)
+        return true
+    } catch {
+        return false
+    }
+}
+
+extension StandardStreams {
+    /// Reads standard input on a separate thread. A blocking read on the cooperative pool would stop every
+    /// other task on a machine with one processor, including the health monitor.
+    static func readOnThread(atMost limit: Int) async throws(Errno) -> SharedBytes {
+        let result: Result<SharedBytes, Errno> = await withCheckedContinuation { continuation in
+            do throws(Errno) {
+                try SystemThread(name: "input") {
+                    continuation.resume(
+                        returning: Result { () throws(Errno) in try read(atMost: limit) })
+                }.detach()
+            } catch {
+                continuation.resume(returning: .failure(error))
+            }
+        }
+        return try result.get()
+    }
+}

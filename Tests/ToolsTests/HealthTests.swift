@@ -1,0 +1,258 @@
+import Model
+import TestSupport
+import Testing
+
+@testable import Client
+@testable import Tools
+
+@Suite("The cluster probe's interpretation of responses")
+struct ProbeRoundTests {
+    static let refused = ClientError.disconnected(peer: "h", cause: "Connection refused")
+    static let timeout = ClientError.unanswered(servers: ["h"], limit: .milliseconds(2_500))
+
+    static func address(_ id: BrokerID) -> ServerAddress { DoctorTests.node(id).address }
+
+    static func cluster(fenced: Set<BrokerID> = []) -> ClusterDescription {
+        ClusterDescription(
+            clusterID: "c", controllerID: 1,
+            nodes: [1, 2, 3].map { DoctorTests.node($0, isFenced: fenced.contains($0)) })
+    }
+
+    /// A round in which three brokers respond, except those in `failures`.
+    static func round(
+        failures: [BrokerID: ClientError] = [:], fenced: Set<BrokerID> = [],
+        quorum: Result<QuorumDescription, ClientError> = .success(
+            DoctorTests.quorum([100_000, 99_900, 99_950]))
+    ) -> ProbeRound {
+        var round = ProbeRound(isControllers: false)
+        for id: BrokerID in [1, 2, 3] {
+            round.addresses.append(address(id))
+            if let error = failures[id] {
+                round.clusters[address(id)] = .failure(error)
+            } else {
+                round.clusters[address(id)] = .success(cluster(fenced: fenced))
+                round.quorums[address(id)] = quorum
+            }
+        }
+        return round
+    }
+
+    func findings(_ round: ProbeRound, failingFor: Duration = .seconds(2)) throws -> [Finding] {
+        let durations = Dictionary(uniqueKeysWithValues: round.addresses.map { ($0, failingFor) })
+        let facts = try #require(round.facts(failingFor: durations, now: 100_000))
+        return HealthAssessment(.facts(facts)).all
+    }
+
+    @Test func `a healthy cluster has no findings`() throws {
+        #expect(try findings(Self.round()) == [])
+    }
+
+    @Test func `a lost quorum is one finding that names the unavailable nodes`() throws {
+        let round = Self.round(
+            failures: [2: Self.refused, 3: Self.timeout], quorum: .failure(Self.timeout))
+        let found = try findings(round)
+        #expect(found.map(\.check) == ["quorum-majority"])
+        #expect(found.first?.remedy.contains("node 2, 3") == true)
+    }
+
+    @Test func `a quorum leader without a majority of fetching voters counts as a lost quorum`()
+        throws
+    {
+        let round = Self.round(quorum: .success(DoctorTests.quorum([100_000, 98_000, 98_000])))
+        #expect(try findings(round).map(\.check) == ["quorum-majority"])
+    }
+
+    @Test func `doctor lists a lost quorum first and does not blame the listeners of dead nodes`()
+        throws
+    {
+        let round = Self.round(
+            failures: [2: Self.refused, 3: Self.refused], quorum: .failure(Self.timeout))
+        let found = Diagnosis.findings(try #require(round.facts(failingFor: [:], now: 100_000)))
+        #expect(found.map(\.check) == ["quorum-majority", "broker-down", "broker-down"])
+        #expect(!found.contains { $0.remedy.contains("advertised.listeners") })
+    }
+
+    @Test
+    func `an unreachable broker is wrongly advertised only if it fetched after the failure began`()
+        throws
+    {
+        let fetching = Self.round(failures: [2: Self.refused])
+        #expect(try findings(fetching).map(\.check) == ["advertised-listener"])
+        #expect(
+            try findings(fetching, failingFor: .milliseconds(50)).map(\.check) == ["broker-down"])
+        let dead = Self.round(
+            failures: [2: Self.refused],
+            quorum: .success(DoctorTests.quorum([100_000, 97_000, 99_950])))
+        #expect(try findings(dead).map(\.check) == ["broker-down"])
+    }
+
+    @Test func `a denied or unsupported DescribeQuorum is not a lost quorum`() throws {
+        let errors: [ClientError] = [
+            .refused(.clusterAuthorizationFailed, message: nil),
+            .unsupportedVersion(api: "DescribeQuorum", peer: "h"),
+        ]
+        for error in errors { #expect(try findings(Self.round(quorum: .failure(error))) == []) }
+    }
+
+    @Test func `a broker that times out is reported as frozen`() throws {
+        #expect(
+            try findings(Self.round(failures: [3: Self.timeout])).map(\.check) == ["silent-broker"])
+    }
+
+    @Test func `a broker that alone finds no controller is isolated and its metadata is not used`()
+        throws
+    {
+        var round = Self.round(
+            fenced: [1], quorum: .success(DoctorTests.quorum([9, 5_000, 5_000], leader: 2)))
+        round.clusters[Self.address(1)] = .success(Self.cluster())
+        round.quorums[Self.address(1)] = .failure(Self.timeout)
+        #expect(try findings(round).map(\.check) == ["isolated-broker", "fenced-broker"])
+    }
+
+    @Test func `a round waits for an unfenced broker but not for a fenced one`() {
+        for isFenced in [false, true] {
+            var round = Self.round(fenced: isFenced ? [3] : [])
+            round.clusters[Self.address(3)] = nil
+            round.quorums[Self.address(3)] = nil
+            #expect(round.isComplete == isFenced)
+        }
+    }
+
+    @Test func `doctor lists a lagging replica before the min ISR error that it causes`() {
+        let facts = DoctorTests.facts {
+            $0.topics = [DoctorTests.topic(isr: [1, 2], minInSync: 3)]
+        }
+        let report = DoctorReport(findings: Diagnosis.underReplicated(facts), examined: [])
+        #expect(report.lines[0].hasSuffix("[under-replicated]"))
+        #expect(report.lines[3].hasSuffix("[below-min-isr]"))
+    }
+}
+
+@Suite("The health monitor's reporting")
+struct HealthTrackerTests {
+    let finding = Finding(.error, "check", "Broken.", evidence: "seen", remedy: "repair")
+
+    func at(_ milliseconds: Int64) -> Instant { Instant.zero + .milliseconds(milliseconds) }
+
+    func record(_ assessment: HealthAssessment, at time: Int64, in tracker: inout HealthTracker)
+        -> [String]
+    {
+        tracker.record(assessment, from: at(time), to: at(time + 10))
+    }
+
+    @Test func `a failure that ends within the confirmation time is not printed`() {
+        var tracker = HealthTracker(started: .zero)
+        let broken = HealthAssessment(suspected: [finding])
+        for (time, assessment) in [
+            (0, broken), (1_500, broken), (1_800, HealthAssessment()), (2_500, broken),
+        ] {
+            #expect(record(assessment, at: Int64(time), in: &tracker) == [])
+        }
+        #expect(tracker.isConfirming)
+    }
+
+    @Test func `a persistent failure is printed once and so is the recovery`() {
+        var tracker = HealthTracker(started: .zero)
+        let broken = HealthAssessment(suspected: [finding])
+        #expect(record(broken, at: 0, in: &tracker) == [])
+        #expect(record(broken, at: 2_000, in: &tracker).first == "warning: Broken. [check]")
+        #expect(record(broken, at: 3_000, in: &tracker) == [])
+        #expect(
+            record(HealthAssessment(), at: 4_000, in: &tracker) == [
+                "info: The cluster has recovered."
+            ])
+        #expect(record(HealthAssessment(), at: 5_000, in: &tracker) == [])
+    }
+
+    @Test
+    func `an unavailable partition is printed at once and a fenced broker only to a slow command`()
+    {
+        var tracker = HealthTracker(started: .zero)
+        #expect(record(HealthAssessment(unavailable: [finding]), at: 0, in: &tracker).count == 3)
+        tracker = HealthTracker(started: .zero)
+        #expect(record(HealthAssessment(fenced: [finding]), at: 0, in: &tracker) == [])
+        #expect(record(HealthAssessment(fenced: [finding]), at: 2_000, in: &tracker).count == 3)
+    }
+
+    @Test func `a command line selects the topics that are watched`() throws {
+        func watched(_ words: String...) throws -> WatchedTopics {
+            WatchedTopics(try Arguments(words, flags: ConsoleConsumer.flags))
+        }
+        #expect(try watched() == .all)
+        #expect(try watched("--topic", "a.b").selection == .named(["a.b"]))
+        let isWatched = try watched("--include", "a.*", "--group", "g").predicate()
+        #expect(["ab", "b", "__consumer_offsets"].map(isWatched) == [true, false, true])
+    }
+}
+
+@Suite("martlet status")
+struct StatusReportTests {
+    func report(_ change: (inout ClusterFacts) -> Void = { _ in }) -> StatusReport {
+        StatusReport(facts: DoctorTests.facts(change), groups: GroupLags())
+    }
+
+    @Test func `the status exit code distinguishes healthy, degraded and unavailable`() {
+        #expect(report().health.exitCode == 0)
+        #expect(report { $0.topics = [DoctorTests.topic(isr: [1, 2])] }.health.exitCode == 2)
+        #expect(report { $0.topics = [DoctorTests.topic(isr: [1])] }.health.exitCode == 3)
+        #expect(
+            report { $0.topics = [DoctorTests.topic(leader: .none, isr: [])] }.health.exitCode == 3)
+        #expect(report { $0.quorum = .failure(ProbeRoundTests.timeout) }.health.exitCode == 3)
+    }
+
+    @Test
+    func `the status text shows nodes, under-replicated partitions and groups by descending lag`() {
+        let (known, unknown) = (TopicPartition("t", 0), TopicPartition("u", 0))
+        var lags = GroupLags(groups: [
+            .init(id: "done", state: "Stable", committed: [known: 10]),
+            .init(id: "near", state: "Stable", committed: [known: 9, unknown: 1]),
+            .init(id: "far", state: "Empty", committed: [known: 3]),
+        ])
+        lags.computeLags([known: 10])
+        let facts = DoctorTests.facts { $0.topics = [DoctorTests.topic(isr: [1, 2])] }
+        #expect(
+            StatusReport(facts: facts, groups: lags).lines.joined(separator: "\n") == """
+                Cluster c: degraded
+                Quorum: leader 1, epoch 3, 3 of 3 voters active
+
+                NODE  ADDRESS  STATE  QUORUM    LEADERS  REPLICAS
+                1     h:9091   up     leader    1        1
+                2     h:9092   up     follower  0        1
+                3     h:9093   up     follower  0        1
+
+                Partitions: 1 total, 1 under-replicated, 0 under min ISR, 0 offline
+                  PARTITION  STATE             LEADER  REPLICAS  ISR
+                  t-0        under-replicated  1       1,2,3     1,2
+
+                Groups: 3 total, 2 lagging
+                  GROUP  STATE   LAG
+                  far    Empty   7
+                  near   Stable  1 + unknown in 1 partitions
+                """)
+    }
+}
+
+@Suite("The events of martlet up")
+struct ClusterChangesTests {
+    @Test func `a failover prints the controller, the fenced node and the leader change once`() {
+        var changes = ClusterChanges()
+        #expect(changes.record(DoctorTests.facts()) == [])
+        let failedOver = DoctorTests.facts {
+            $0.cluster = ProbeRoundTests.cluster(fenced: [1])
+            $0.quorum = .success(DoctorTests.quorum([1, 100_000, 100_000], leader: 2))
+            $0.topics = [DoctorTests.topic(leader: 2)]
+        }
+        #expect(
+            changes.record(failedOver) == [
+                "controller is now node 2 (epoch 3)", "node 1 is fenced", "leader 1 -> 2: t-0",
+            ])
+        #expect(changes.record(failedOver) == [])
+        #expect(changes.record(DoctorTests.facts()).last == "leader 2 -> 1 (preferred): t-0")
+    }
+
+    @Test func `a relative directory becomes absolute and one with a comma is rejected`() throws {
+        #expect(try UpPlan.absolutePath("./data/", in: "/a") == "/a/data")
+        #expect(try UpPlan.absolutePath("/b", in: "/a") == "/b")
+        #expect(throws: ToolFailure.self) { try UpPlan.absolutePath("data", in: "/a,b") }
+    }
+}
