@@ -18,6 +18,7 @@ LIBRARIES := build-essential curl pkg-config zlib1g-dev liblz4-dev libzstd-dev l
 PACKAGES = $(LIBRARIES) openssl kcat python3 python3-venv librdkafka-dev valgrind default-jdk-headless golang-go \
 	golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev
 PYTHON := .venv/bin/python
+DOCKER_VENV := $(BUILD)/docker-venv
 # Of the wheel in Tests/java-client.txt, what Kafka's own client is and needs.
 JARS := kafka-clients-8.3.2-ccs lz4-java-1.12.0 slf4j-api-2.0.18 snappy-java-1.1.10.8 zstd-jni-1.5.7-15
 INSTALLED ?= $(BUILD)/release/martlet
@@ -195,16 +196,21 @@ install-files:
 	  $(INSTALLED) reference man $$tool > $(SHARED)/man/man1/martlet-$$tool.1; \
 	done
 
-# The binary is taken away again: a later `docker build` by hand must not find an old one.
-docker-image: build ## build the container image; BASE_IMAGE and IMAGE say on what and as what
-	install -D -s -m 755 $(BUILD)/release/martlet docker/.binary/martlet
+# The copy of the binary is removed afterwards, so that a later `docker build` does not use a stale one.
+docker-image: $(if $(BINARY),,build) ## build the container image as IMAGE on BASE_IMAGE; BINARY=path skips compiling
+	install -D -s -m 755 $(or $(BINARY),$(BUILD)/release/martlet) docker/.binary/martlet
 	trap 'rm -r docker/.binary' EXIT; docker build --network host -f docker/Dockerfile -t $(IMAGE) \
 	  --build-arg BUILD_IMAGE=$(BASE_IMAGE) --build-arg BASE_IMAGE=$(BASE_IMAGE) .
 
-docker-test: ## the image and the demonstration of a failover, where a container engine runs
-	@docker info >/dev/null 2>&1 || { echo "No container engine answers: nothing is tested." >&2; exit 1; }
+$(DOCKER_VENV)/.installed: Tests/Docker/requirements.txt Tests/requirements.txt
+	@python3 -m venv --clear $(@D)
+	@$(@D)/bin/pip install --quiet --disable-pip-version-check -r $<
+	@touch $@
+
+docker-test: packages $(DOCKER_VENV)/.installed ## test the image on a container engine: compose, failover, other images' files; TESTS=names
+	@docker info >/dev/null 2>&1 || { echo "No container engine is running. Start Docker first." >&2; exit 1; }
 	$(MAKE) docker-image IMAGE=martlet-test
-	MARTLET_IMAGE=martlet-test docker/failover-demo.sh
+	MARTLET_IMAGE=martlet-test BASE_IMAGE=$(BASE_IMAGE) Tests/Docker/run $(DOCKER_VENV)/bin/python $(TESTS)
 
 clean: ## remove what was built
 	rm -rf $(BUILD) .venv

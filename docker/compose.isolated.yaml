@@ -1,12 +1,19 @@
-# Three controllers and three brokers. From the host: localhost:29092, 39092, 49092; from other containers of this
-# network: kafka-1:19092, kafka-2:19092, kafka-3:19092. Accepted by `docker compose` and `docker-compose`.
+# Three controllers and three brokers: docker compose -f docker/compose.isolated.yaml up -d
+#
+#   From the host:         localhost:9092, localhost:9093, localhost:9094
+#   From other containers: kafka-1:9092, kafka-2:9092, kafka-3:9092
+#   Inside a broker:       localhost:9092
+#
+# The listeners have no authentication, so the ports are published on loopback only.
 
 x-node: &node
   image: ${MARTLET_IMAGE:-martlet}
+  # The image is built locally. No registry has it.
+  pull_policy: never
   restart: unless-stopped
   stop_grace_period: 30s
 
-# Brokers stop first: a controlled shutdown asks the controllers to move what the broker leads.
+# Brokers stop first, because a controlled shutdown needs the controllers to move partition leadership.
 x-broker-node: &broker-node
   <<: *node
   depends_on: [controller-1, controller-2, controller-3]
@@ -20,7 +27,7 @@ x-quorum: &quorum
 x-broker: &broker
   <<: *quorum
   KAFKA_PROCESS_ROLES: broker
-  KAFKA_LISTENERS: PLAINTEXT://:19092,PLAINTEXT_HOST://:9092
+  KAFKA_LISTENERS: PLAINTEXT://:9092,PLAINTEXT_HOST://:19092
   KAFKA_INTER_BROKER_LISTENER_NAME: PLAINTEXT
   KAFKA_DEFAULT_REPLICATION_FACTOR: "3"
   KAFKA_MIN_INSYNC_REPLICAS: "2"
@@ -28,6 +35,8 @@ x-broker: &broker
 services:
   controller-1:
     <<: *node
+    # Only the first service has `build`, so that the image is compiled once.
+    build: {context: .., dockerfile: docker/Dockerfile}
     hostname: controller-1
     volumes: ["controller-1:/var/lib/kafka/data"]
     environment: {<<: *quorum, KAFKA_PROCESS_ROLES: controller, KAFKA_NODE_ID: "101"}
@@ -47,32 +56,32 @@ services:
   kafka-1:
     <<: *broker-node
     hostname: kafka-1
-    ports: ["29092:9092"]
+    ports: ["127.0.0.1:9092:19092"]
     volumes: ["kafka-1:/var/lib/kafka/data"]
     environment:
       <<: *broker
       KAFKA_NODE_ID: "1"
-      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka-1:19092,PLAINTEXT_HOST://localhost:29092
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka-1:9092,PLAINTEXT_HOST://127.0.0.1:9092
 
   kafka-2:
     <<: *broker-node
     hostname: kafka-2
-    ports: ["39092:9092"]
+    ports: ["127.0.0.1:9093:19092"]
     volumes: ["kafka-2:/var/lib/kafka/data"]
     environment:
       <<: *broker
       KAFKA_NODE_ID: "2"
-      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka-2:19092,PLAINTEXT_HOST://localhost:39092
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka-2:9092,PLAINTEXT_HOST://127.0.0.1:9093
 
   kafka-3:
     <<: *broker-node
     hostname: kafka-3
-    ports: ["49092:9092"]
+    ports: ["127.0.0.1:9094:19092"]
     volumes: ["kafka-3:/var/lib/kafka/data"]
     environment:
       <<: *broker
       KAFKA_NODE_ID: "3"
-      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka-3:19092,PLAINTEXT_HOST://localhost:49092
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka-3:9092,PLAINTEXT_HOST://127.0.0.1:9094
 
 volumes:
   controller-1:

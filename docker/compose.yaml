@@ -1,10 +1,15 @@
-# Three nodes, each broker and controller. From the host: localhost:29092, 39092, 49092; from other containers of
-# this network: kafka-1:19092, kafka-2:19092, kafka-3:19092. Accepted by `docker compose` and `docker-compose`.
+# Three nodes, each a broker and a controller. `docker compose up -d` in the repository root starts them (see .env).
 #
-#   make docker-image && docker compose -f docker/compose.yaml up -d
+#   From the host:         localhost:9092, localhost:9093, localhost:9094
+#   From other containers: kafka-1:9092, kafka-2:9092, kafka-3:9092
+#   Inside a broker:       localhost:9092
+#
+# The listeners have no authentication, so the ports are published on loopback only.
 
 x-node: &node
   image: ${MARTLET_IMAGE:-martlet}
+  # The image is built locally. No registry has it.
+  pull_policy: never
   restart: unless-stopped
   # Longer than a controlled shutdown takes.
   stop_grace_period: 30s
@@ -14,7 +19,7 @@ x-environment: &environment
   KAFKA_PROCESS_ROLES: broker,controller
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093
   KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
-  KAFKA_LISTENERS: PLAINTEXT://:19092,CONTROLLER://:9093,PLAINTEXT_HOST://:9092
+  KAFKA_LISTENERS: PLAINTEXT://:9092,CONTROLLER://:9093,PLAINTEXT_HOST://:19092
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT
   KAFKA_INTER_BROKER_LISTENER_NAME: PLAINTEXT
   KAFKA_DEFAULT_REPLICATION_FACTOR: "3"
@@ -23,33 +28,35 @@ x-environment: &environment
 services:
   kafka-1:
     <<: *node
+    # Only the first service has `build`, so that the image is compiled once.
+    build: {context: .., dockerfile: docker/Dockerfile}
     hostname: kafka-1
-    ports: ["29092:9092"]
+    ports: ["127.0.0.1:9092:19092"]
     volumes: ["kafka-1:/var/lib/kafka/data"]
     environment:
       <<: *environment
       KAFKA_NODE_ID: "1"
-      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka-1:19092,PLAINTEXT_HOST://localhost:29092
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka-1:9092,PLAINTEXT_HOST://127.0.0.1:9092
 
   kafka-2:
     <<: *node
     hostname: kafka-2
-    ports: ["39092:9092"]
+    ports: ["127.0.0.1:9093:19092"]
     volumes: ["kafka-2:/var/lib/kafka/data"]
     environment:
       <<: *environment
       KAFKA_NODE_ID: "2"
-      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka-2:19092,PLAINTEXT_HOST://localhost:39092
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka-2:9092,PLAINTEXT_HOST://127.0.0.1:9093
 
   kafka-3:
     <<: *node
     hostname: kafka-3
-    ports: ["49092:9092"]
+    ports: ["127.0.0.1:9094:19092"]
     volumes: ["kafka-3:/var/lib/kafka/data"]
     environment:
       <<: *environment
       KAFKA_NODE_ID: "3"
-      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka-3:19092,PLAINTEXT_HOST://localhost:49092
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka-3:9092,PLAINTEXT_HOST://127.0.0.1:9094
 
 volumes:
   kafka-1:

@@ -20,7 +20,7 @@ trap finish EXIT
 
 # A node's tool, by the names of Kafka's own image.
 tool() { local node=$1 name=$2; shift 2; compose exec -T "kafka-$node" "/opt/kafka/bin/kafka-$name.sh" "$@"; }
-all=kafka-1:19092,kafka-2:19092,kafka-3:19092
+all=kafka-1:9092,kafka-2:9092,kafka-3:9092
 health() { docker inspect -f '{{.State.Health.Status}}' "$(compose ps -q "kafka-$1")" 2>/dev/null; }
 # until_true SECONDS WHAT COMMAND…
 until_true() {

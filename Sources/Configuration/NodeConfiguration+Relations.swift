@@ -129,5 +129,12 @@ extension NodeConfiguration.Draft {
         where settings.text(name) != nil {
             refuse(name, allowed: "left out: policies are not served yet")
         }
+        // ACLs that were written for the principals of a custom builder would match other users, or none.
+        for (name, value) in settings.fromFile.sorted(by: { $0.key < $1.key })
+        where name.hasSuffix("principal.builder.class") && !value.isEmpty
+            && !value.hasSuffix(".authenticator.DefaultKafkaPrincipalBuilder")
+        {
+            refuse(name, allowed: "left out: custom principal builders are not supported")
+        }
     }
 }

@@ -3,8 +3,12 @@
 import os
 import shutil
 import signal
+import socket
+import socketserver
+import struct
 import subprocess
 import tempfile
+import threading
 import time
 import unittest
 import urllib.error
@@ -13,6 +17,31 @@ import urllib.request
 from cluster import BINARY, PORT_BASE, run
 
 PORT = PORT_BASE + 60
+
+
+class ZooKeeperHandler(socketserver.StreamRequestHandler):
+    """ZooKeeper's `create` and `getData`. `make docker-test` runs the same exchange against a real ZooKeeper."""
+
+    def read(self):
+        return self.rfile.read(struct.unpack(">i", self.rfile.read(4))[0])
+
+    def write(self, body):
+        self.wfile.write(struct.pack(">i", len(body)) + body)
+
+    def handle(self):
+        self.read()
+        self.write(struct.pack(">iiqi16s", 0, 5000, 1, 16, b""))
+        while True:
+            request = self.read()
+            xid, operation = struct.unpack_from(">ii", request)
+            header = struct.pack(">iqi", xid, 0, 0)
+            if operation == -11:
+                return self.write(header)
+            end = 12 + struct.unpack_from(">i", request, 8)[0]
+            path = request[8:end]
+            if operation == 1:
+                self.server.znodes.setdefault(path, request[end:end + 4 + struct.unpack_from(">i", request, end)[0]])
+            self.write(header + (path if operation == 1 else self.server.znodes[path]))
 
 
 class Container(unittest.TestCase):
@@ -113,6 +142,85 @@ class Container(unittest.TestCase):
         self.assertEqual(done.returncode, 1)
         self.assertIn("many for configuration num.partitions", done.stderr)
         self.assertFalse(os.path.exists(os.path.join(self.directory, "data")))
+
+    def refusal(self, environment):
+        done = subprocess.run(
+            [BINARY, "container-start", "--config-dir", self.config, "--mounted", self.mounted],
+            env=environment, capture_output=True, text=True, timeout=60)
+        self.assertEqual(done.returncode, 1, done.stderr)
+        return done.stderr
+
+    def wait_for_topics(self):
+        deadline = time.monotonic() + 60
+        while os.path.exists(os.path.join(self.config, "server.properties.topics-pending")):
+            self.assertLess(time.monotonic(), deadline, self.log())
+            time.sleep(0.02)
+
+    def as_user(self, user, password):
+        path = os.path.join(self.directory, "client.properties")
+        with open(path, "w") as file:
+            file.write(
+                "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config="
+                f'x.ScramLoginModule required username="{user}" password="{password}";\n')
+        return [*self.servers(), "--command-config", path]
+
+    def test_bitnami_variables_enforce_sasl_and_acls(self):
+        environment = self.environment(
+            KAFKA_CFG_LISTENERS=f"CLIENT://127.0.0.1:{PORT},CONTROLLER://127.0.0.1:{PORT + 1}",
+            KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP="CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+            KAFKA_CFG_INTER_BROKER_LISTENER_NAME="CLIENT", KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL="PLAIN",
+            KAFKA_CFG_SASL_MECHANISM_CONTROLLER_PROTOCOL="PLAIN", KAFKA_CFG_SUPER_USERS="User:admin;User:node",
+            KAFKA_CFG_AUTHORIZER_CLASS_NAME="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            KAFKA_CLIENT_USERS="admin,guest", KAFKA_CLIENT_PASSWORDS="a,g", KAFKA_CREATE_TOPICS="orders:2:1",
+            KAFKA_INTER_BROKER_USER="node", KAFKA_INTER_BROKER_PASSWORD="n",
+            KAFKA_CONTROLLER_USER="node", KAFKA_CONTROLLER_PASSWORD="n")
+        del environment["KAFKA_LISTENERS"]
+        self.start(environment)
+        self.wait_for_topics()
+        self.assertEqual(run("topics", *self.as_user("admin", "a"), "--list").stdout.split(), ["orders"])
+        self.assertEqual(run("topics", *self.as_user("guest", "g"), "--list").stdout.split(), [])
+        self.assertEqual(run("topics", *self.as_user("user", "bitnami"), "--list", check=False).returncode, 1)
+        # The broker closes an anonymous connection that sends a Metadata request.
+        with socket.create_connection(("127.0.0.1", PORT), timeout=30) as anonymous:
+            anonymous.sendall(struct.pack(">ihhihi", 14, 3, 1, 0, -1, -1))
+            self.assertEqual(anonymous.recv(4), b"")
+
+    def test_startup_topics_are_created_although_the_advertised_address_is_unreachable(self):
+        process = self.start(self.environment(
+            KAFKA_ADVERTISED_LISTENERS=f"PLAINTEXT://127.0.0.1:{PORT + 3}", KAFKA_CREATE_TOPICS="a:3:1,b:1:1:compact"))
+        self.wait_for_topics()
+        self.stop(process)
+        self.start(self.environment(KAFKA_CREATE_TOPICS="a:5:1"))
+        self.wait_for_topics()
+        described = run("topics", *self.servers(), "--describe").stdout
+        self.assertRegex(described, r"Topic: a\s.*PartitionCount: 3")
+        self.assertRegex(described, r"Topic: b\s.*cleanup.policy=compact")
+
+    def test_only_the_first_broker_of_a_zookeeper_starts(self):
+        zookeeper = self.enterContext(socketserver.ThreadingTCPServer(("127.0.0.1", 0), ZooKeeperHandler))
+        zookeeper.znodes = {}
+        threading.Thread(target=zookeeper.serve_forever).start()
+        self.addCleanup(zookeeper.shutdown)
+        environment = self.environment(
+            KAFKA_ZOOKEEPER_CONNECT=f"127.0.0.1:{zookeeper.server_address[1]}", KAFKA_BROKER_ID="7",
+            KAFKA_LISTENERS=f"PLAINTEXT://127.0.0.1:{PORT}", KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND="true",
+            KAFKA_AUTHORIZER_CLASS_NAME="kafka.security.authorizer.AclAuthorizer")
+        self.start(environment)
+        self.assertIn("[KafkaServer id=7] started", self.log())
+        run("topics", *self.servers(), "--create", "--topic", "t")
+        second = {**environment, "KAFKA_BROKER_ID": "8", "KAFKA_LOG_DIRS": os.path.join(self.directory, "second")}
+        self.assertIn("broker 7 already uses the same ZooKeeper", self.refusal(second))
+        unavailable = {**second, "KAFKA_ZOOKEEPER_CONNECT": f"127.0.0.1:{PORT + 3}"}
+        self.assertIn("its ID is 8 rather than 1", self.refusal(unavailable))
+
+    def test_a_file_mounted_over_the_generated_one_is_used_and_not_overwritten(self):
+        os.mkdir(self.config)
+        path = os.path.join(self.config, "server.properties")
+        with open(path, "w") as file:
+            file.write("num.partitions=many\n")
+        self.assertIn("many for configuration num.partitions", self.refusal(self.environment(TMPDIR=self.directory)))
+        with open(path) as file:
+            self.assertEqual(file.read(), "num.partitions=many\n")
 
 
 if __name__ == "__main__":

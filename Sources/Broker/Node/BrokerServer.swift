@@ -131,7 +131,10 @@ public final class BrokerServer: Sendable {
     /// Scripts and test containers wait for the words that Kafka's log has when a node serves.
     private static func startedFields(_ configuration: NodeConfiguration) -> LogFields {
         let node = configuration.nodeID.rawValue
-        let words = "[KafkaRaftServer nodeId=\(node)] Kafka Server started"
+        var words = "[KafkaRaftServer nodeId=\(node)] Kafka Server started"
+        if configuration.settings.fromFile["zookeeper.connect"] != nil {
+            words += ", [KafkaServer id=\(node)] started (kafka.server.KafkaServer)"
+        }
         return [
             "node": node,
             "inKafkasWords": configuration.isBroker

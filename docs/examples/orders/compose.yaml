@@ -4,30 +4,38 @@
 
 x-service: &service
   image: martlet-orders
-  build: ../docs/examples/orders
-  # Until the topics are there, and whenever a service gives up.
+  pull_policy: never
+  # A service that started earlier would auto-create its topics with one partition.
+  depends_on:
+    topics: {condition: service_completed_successfully}
   restart: unless-stopped
 
 x-environment: &environment
-  BOOTSTRAP: kafka-1:19092,kafka-2:19092,kafka-3:19092
+  BOOTSTRAP: kafka-1:9092,kafka-2:9092,kafka-3:9092
 
 services:
   topics:
     image: ${MARTLET_IMAGE:-martlet}
-    restart: on-failure
+    pull_policy: never
+    depends_on:
+      kafka-1: {condition: service_healthy}
+      kafka-2: {condition: service_healthy}
+      kafka-3: {condition: service_healthy}
     command:
       - sh
       - -euc
       - |
         for topic in order-events inventory-status payment-status shipping-status order-confirmations; do
-          kafka-topics.sh --bootstrap-server kafka-1:19092,kafka-2:19092,kafka-3:19092 --create --if-not-exists \
+          kafka-topics.sh --bootstrap-server kafka-1:9092,kafka-2:9092,kafka-3:9092 --create --if-not-exists \
             --topic $$topic --partitions 6 --replication-factor 3 --config retention.ms=-1
         done
 
   order-service:
     <<: *service
+    # Only the first service has `build`, so that the image is built once.
+    build: ../docs/examples/orders
     command: ["order-service"]
-    ports: ["8080:8080"]
+    ports: ["127.0.0.1:8080:8080"]
     environment: {<<: *environment, LISTEN: ":8080"}
 
   inventory:

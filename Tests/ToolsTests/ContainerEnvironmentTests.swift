@@ -1,18 +1,15 @@
+import Configuration
 import Testing
 
-@testable import Configuration
+@testable import Tools
 
 @Suite("The environment of a container")
 struct ContainerEnvironmentTests {
     private func properties(
         _ environment: [String: String], mounted: Properties? = nil
     ) throws -> Properties {
-        let properties = ContainerEnvironment.properties(
-            environment: environment, mounted: mounted)
-        // Whatever comes out must start a node.
-        _ = try NodeConfiguration.parse(properties, hostName: "container")
-        #expect(try Properties(parsing: properties.text) == properties)
-        return properties
+        let files = mounted.map { ["/mnt/shared/config/server.properties": $0.text] } ?? [:]
+        return try ContainerConfiguration.validated(environment, files: files).properties
     }
 
     @Test func `names keys by dots, underscores and dashes`() {
@@ -35,7 +32,10 @@ struct ContainerEnvironmentTests {
             "KAFKA_SSL_KEYSTORE_FILENAME": "keys.jks", "KAFKA_SSL_KEYSTORE_CREDENTIALS": "word",
             "KAFKA_SSL_TRUSTSTORE_CREDENTIALS": "", "PATH": "/bin",
         ]
-        let read = ContainerEnvironment.withSecrets(environment) { "content of \($0)\n" }
+        let host = ContainerHost.example(files: [
+            "/etc/kafka/secrets/word": "content of /etc/kafka/secrets/word\n"
+        ])
+        let read = try ContainerEnvironment(environment, host: host).variables
         #expect(
             read == [
                 "KAFKA_SSL_KEYSTORE_LOCATION": "/etc/kafka/secrets/keys.jks",
@@ -142,10 +142,14 @@ struct ContainerEnvironmentTests {
         #expect(it["http.listener"] == nil && it["log.dirs"] == "/data")
     }
 
-    @Test func `can name the cluster`() {
-        #expect(ContainerEnvironment.clusterID(["CLUSTER_ID": "mine"]) == "mine")
-        #expect(ContainerEnvironment.clusterID(["CLUSTER_ID": ""]) == "5L6g3nShT-eMCtK--X86sw")
-        #expect(ContainerEnvironment.clusterID([:]).utf8.count == 22)
+    @Test func `can name the cluster`() throws {
+        func clusterID(_ variables: [String: String]) throws -> String? {
+            try ContainerEnvironment(variables, host: .example()).clusterID
+        }
+        #expect(try clusterID(["CLUSTER_ID": "mine"]) == "mine")
+        #expect(try clusterID(["KAFKA_KRAFT_CLUSTER_ID": "mine"]) == "mine")
+        #expect(try clusterID(["CLUSTER_ID": ""]) == nil)
+        #expect(ContainerStart.defaultClusterID == "5L6g3nShT-eMCtK--X86sw")
     }
 
     @Test func `survives being written to a file`() throws {

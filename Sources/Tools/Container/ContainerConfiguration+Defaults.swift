@@ -1,0 +1,134 @@
+internal import Configuration
+internal import Model
+
+extension ContainerConfiguration {
+    /// Sets the keys that a node needs and that no variable specifies.
+    mutating func applyDefaults() throws(ToolFailure) {
+        let hasExplicitRoles = properties["process.roles"] != nil
+        setDefault("process.roles", "broker,controller")
+        setDefault("controller.listener.names", "CONTROLLER")
+        if properties["broker.id"] == nil { setDefault("node.id", "1") }
+        if properties["log.dir"] == nil { setDefault("log.dirs", host.dataDirectory) }
+        setDefault("http.listener", "0.0.0.0:9644")
+        let hasExplicitListeners = properties["listeners"] != nil
+        if !hasExplicitListeners, isBroker {
+            setBrokerListeners(followsAdvertised: hasExplicitRoles || zooKeeperClaim != nil)
+        }
+        // Bitnami's image uses a listener of this name for replication by default.
+        if environment.hasBitnamiVariables, properties["security.inter.broker.protocol"] == nil,
+            listenerNames.contains("INTERNAL"), !listenerNames.contains("PLAINTEXT")
+        {
+            setDefault("inter.broker.listener.name", "INTERNAL")
+        }
+        let isSingleNode =
+            isController && properties["controller.quorum.voters"] == nil
+            && properties["controller.quorum.bootstrap.servers"] == nil
+        if isController, isSingleNode || !hasExplicitListeners {
+            addControllerListener(isSingleNode: isSingleNode)
+        }
+        if isSingleNode { try formSingleNodeQuorum() }
+    }
+
+    /// - Parameter followsAdvertised: whether to listen on the advertised ports, as Apache's and Confluent's images do.
+    ///   Otherwise the broker listens on 9092, and the engine may map the advertised port to it.
+    private mutating func setBrokerListeners(followsAdvertised: Bool) {
+        let advertised = addresses("advertised.listeners")
+        let isBitnami = environment["KAFKA_CFG_ADVERTISED_LISTENERS"] != nil
+        let fitsDefault = advertised.allSatisfy { $0.name == "PLAINTEXT" }
+        if !advertised.isEmpty, !fitsDefault || (followsAdvertised && !isBitnami) {
+            properties["listeners"] = advertised.map { "\($0.name)://:\($0.port)" }
+                .joined(separator: ",")
+            return
+        }
+        properties["listeners"] = "PLAINTEXT://:9092"
+        // Bitnami's and wurstmeister's images advertise the host name, which is also the broker's default.
+        if !environment.hasBitnamiVariables, zooKeeperClaim == nil {
+            setDefault("advertised.listeners", "PLAINTEXT://localhost:9092")
+        }
+    }
+
+    /// Adds the controller listener if `listeners` lacks it.
+    ///
+    /// A listener that the user did not ask for must not bypass the security of the others. On a secured single node it
+    /// therefore binds to loopback. With an authorizer it also requires a generated password, because a plaintext
+    /// controller listener would need `User:ANONYMOUS` as a super user.
+    private mutating func addControllerListener(isSingleNode: Bool) {
+        let listeners = addresses("listeners")
+        guard let name = controllerListenerNames.first,
+            !listeners.contains(where: { $0.name == name })
+        else { return }
+        let hasAuthorizer = !(properties["authorizer.class.name"] ?? "").isEmpty
+        let isSecured =
+            hasAuthorizer || listeners.contains { securityProtocol(of: $0.name) != .plaintext }
+        let isPrivate = isSingleNode && (isSecured || zooKeeperClaim != nil)
+        // A file for ZooKeeper reserves no port for a controller, so it gets the one after the broker's own.
+        let highest = listeners.map(\.port).max() ?? 0
+        var port: UInt16 = zooKeeperClaim != nil && highest < .max ? highest + 1 : 9093
+        while listeners.contains(where: { $0.port == port }) { port += 1 }
+        append("\(name)://\(isPrivate ? "127.0.0.1" : ""):\(port)", to: "listeners")
+        guard isSingleNode, securityProtocol(of: name) == nil else { return }
+
+        let map = "listener.security.protocol.map"
+        guard hasAuthorizer else {
+            if properties[map] != nil { append("\(name):PLAINTEXT", to: map) }
+            return
+        }
+        setDefault(
+            map, SecurityProtocol.allCases.map { "\($0.name):\($0.name)" }.joined(separator: ","))
+        append("\(name):SASL_PLAINTEXT", to: map)
+        let user = SASLUser(name: "controller-\(host.makeSecret())", password: host.makeSecret())
+        let prefix = "listener.name.\(name.lowercased())"
+        properties["sasl.mechanism.controller.protocol"] = "PLAIN"
+        properties["\(prefix).sasl.enabled.mechanisms"] = "PLAIN"
+        properties["\(prefix).plain.sasl.jaas.config"] = SASLUser.jaasConfig(
+            mechanism: "PLAIN", node: user, clients: [])
+        append("User:\(user.name)", to: "super.users", separator: ";")
+    }
+
+    private mutating func formSingleNodeQuorum() throws(ToolFailure) {
+        let listener = addresses("listeners").first { controllerListenerNames.contains($0.name) }
+        let isWildcard = ["", "0.0.0.0", "::"].contains(listener?.host ?? "")
+        let address = HostAndPort(
+            host: isWildcard ? "localhost" : listener?.host ?? "", port: listener?.port ?? 9093)
+        if environment.quorumFlags.isEmpty {
+            if isBroker { try rejectReplication() }
+            let node = properties["node.id"] ?? properties["broker.id"] ?? "1"
+            properties["controller.quorum.voters"] = "\(node)@\(address)"
+        } else {
+            properties["controller.quorum.bootstrap.servers"] = "\(address)"
+        }
+        for key in Self.internalTopicReplicas { setDefault(key, "1") }
+        setDefault("group.initial.rebalance.delay.ms", "0")
+    }
+
+    /// Throws if the configuration expects several brokers, although nothing connects this node to others.
+    private func rejectReplication() throws(ToolFailure) {
+        let keys = [
+            "offsets.topic.replication.factor", "default.replication.factor", "min.insync.replicas",
+        ]
+        let evidence =
+            keys.first { Int(properties[$0]?.trimmingWhitespace ?? "") ?? 1 > 1 }
+            .map { "\($0)=\(properties[$0] ?? "")" }
+            ?? topics.first { $0.replicationFactor > 1 }
+            .map { "the topic \($0.name) in KAFKA_CREATE_TOPICS" }
+        guard let evidence else { return }
+        let cause =
+            zooKeeperClaim == nil
+            ? "No controller quorum is configured" : "Martlet does not use ZooKeeper"
+        throw .failed(
+            "This node cannot start: \(evidence) needs several brokers. \(cause), so each broker "
+                + "would form a separate cluster. \(Self.clusterRemedy)")
+    }
+
+    /// How to connect several brokers.
+    static let clusterRemedy =
+        "To form one cluster, give every broker KAFKA_PROCESS_ROLES=broker,controller, its own "
+        + "KAFKA_NODE_ID, a CONTROLLER listener and the same KAFKA_CONTROLLER_QUORUM_VOTERS, as "
+        + "docker/compose.yaml does."
+
+    private static let internalTopicReplicas = [
+        "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
+        "transaction.state.log.min.isr", "share.coordinator.state.topic.replication.factor",
+        "share.coordinator.state.topic.min.isr",
+    ]
+}

@@ -1,0 +1,136 @@
+internal import Configuration
+internal import Model
+
+/// The configuration of a node in a container, derived from its variables and mounted files (decision 70).
+///
+/// Variables take precedence over a mounted `server.properties`. Without a mounted file, every key that no variable sets
+/// gets a default with which a single node starts. Unlike in Apache's image, one variable does not remove the other
+/// defaults. A file without keys counts as no file.
+struct ContainerConfiguration {
+    let environment: ContainerEnvironment
+    let host: ContainerHost
+    /// The content of the node's `server.properties`.
+    var properties: Properties
+    /// The `--add-scram` values for `storage format`.
+    var scramCredentials: [String] = []
+    /// Messages for the container's log about decisions that the user did not ask for.
+    var notices: [String] = []
+    /// Set if the node was configured for ZooKeeper and runs as a single-node cluster instead.
+    var zooKeeperClaim: ZooKeeperClaim?
+    /// The topics of `KAFKA_CREATE_TOPICS`.
+    let topics: [StartupTopic]
+
+    /// - Parameter mountedPaths: the paths at which to look for a mounted `server.properties`, before those of other images.
+    /// - Throws: if the node would not behave as the variables specify.
+    init(
+        variables: [String: String], mountedPaths: [String], host: ContainerHost
+    ) throws(ToolFailure) {
+        let environment = try ContainerEnvironment(variables, host: host)
+        self.environment = environment
+        self.host = host
+        topics = try StartupTopic.list(in: environment)
+        properties = Properties()
+
+        let exclusivePath = bitnamiConfigDirectories[0] + "/server.properties"
+        let otherPaths = ["/opt/bitnami/kafka/config", "/etc/kafka/docker"].map {
+            $0 + "/server.properties"
+        }
+        let file = try mountedFile(mountedPaths + [exclusivePath] + otherPaths)
+        properties = file?.properties ?? Properties()
+        let ignoresVariables = file?.path == exclusivePath
+        if ignoresVariables {
+            notices.append(
+                "Using \(exclusivePath). As in Bitnami's image, variables do not override this file."
+            )
+        } else {
+            let overrides = try environment.properties()
+            for key in overrides.keys { properties[key] = overrides[key] }
+        }
+        translateLegacyAddress()
+        try replaceZooKeeper()
+        if file == nil || zooKeeperClaim != nil { try applyDefaults() }
+        restoreListenerPrefixes()
+        try loadBitnamiJAASFile()
+        if !ignoresVariables, environment.hasBitnamiVariables { try applyBitnamiSecurity() }
+    }
+
+    private func mountedFile(
+        _ paths: [String]
+    ) throws(ToolFailure) -> (path: String, properties: Properties)? {
+        for path in paths where host.exists(path) {
+            let text = try host.read(path)
+            let properties: Properties
+            do { properties = try Properties(parsing: text) } catch {
+                throw .failed("\(path): \(error)")
+            }
+            if !properties.keys.isEmpty { return (path, properties) }
+        }
+        return nil
+    }
+
+    // MARK: Accessors
+
+    /// The entries of a list-valued key.
+    func list(_ key: String) -> [String] { SettingKind.entries(properties[key] ?? "") }
+
+    /// The well-formed entries of `listeners` or `advertised.listeners`. Validation reports the others later.
+    func addresses(_ key: String) -> [ListenerAddress] {
+        list(key).compactMap { ListenerAddress($0) }
+    }
+
+    var isBroker: Bool { list("process.roles").contains("broker") }
+    var isController: Bool { list("process.roles").contains("controller") }
+    var controllerListenerNames: [String] {
+        list("controller.listener.names").map { $0.uppercased() }
+    }
+
+    /// The listeners that the node serves or connects to.
+    var listenerNames: [String] {
+        Set(addresses("listeners").map(\.name) + controllerListenerNames).sorted()
+    }
+
+    /// The security protocol of a listener, or nil if the configuration specifies none.
+    func securityProtocol(of listener: String) -> SecurityProtocol? {
+        let entry = list("listener.security.protocol.map")
+            .map { $0.uppercased().split(separator: ":").map(\.trimmingWhitespace) }
+            .first { $0.first == listener }
+        return SecurityProtocol.allCases.first { $0.name == entry?.last ?? listener }
+    }
+
+    mutating func setDefault(_ key: String, _ value: String) {
+        if properties[key] == nil { properties[key] = value }
+    }
+
+    mutating func append(_ entry: String, to key: String, separator: String = ",") {
+        let old = properties[key] ?? ""
+        properties[key] = old.isEmpty ? entry : old + separator + entry
+    }
+
+    // MARK: Listener prefixes
+
+    /// Restores underscores and dashes in the listener and mechanism of `listener.name.…` keys.
+    ///
+    /// `KAFKA_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH` maps to `listener.name.sasl.ssl.ssl.client.auth`. The broker would
+    /// ignore that key, and the listener `SASL_SSL` would not require client certificates.
+    private mutating func restoreListenerPrefixes() {
+        let prefix = "listener.name."
+        let names = listenerNames.map { $0.lowercased() }.sorted { $0.count < $1.count }
+        for key in properties.keys where key.hasPrefix(prefix) {
+            let rest = key.dropFirst(prefix.count)
+            let candidates = names.compactMap { name -> String? in
+                let dotted = String(name.map { "_-".contains($0) ? "." : $0 })
+                guard rest.hasPrefix(name + ".") || rest.hasPrefix(dotted + ".") else { return nil }
+                let setting = String(rest.dropFirst(name.count + 1))
+                    .replacing("scram.sha.", with: "scram-sha-")
+                return "\(prefix)\(name).\(setting)"
+            }
+            // The longest listener name that leaves a known key is the intended one.
+            let restored = candidates.last {
+                if case .known = Settings.recognize($0) { true } else { false }
+            }
+            guard let restored, restored != key, properties[restored] == nil else { continue }
+            properties[restored] = properties[key]
+            properties[key] = nil
+        }
+    }
+}

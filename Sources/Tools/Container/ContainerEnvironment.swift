@@ -1,0 +1,167 @@
+internal import Configuration
+
+/// The environment variables of a container, with the naming rules of the Apache, Confluent, Bitnami and wurstmeister
+/// images of Kafka.
+///
+/// A variable sets a configuration key if its name is `KAFKA_` or `KAFKA_CFG_` followed by the key in upper case, with
+/// `_` for a dot, `__` for an underscore and `___` for a dash.
+struct ContainerEnvironment {
+    private(set) var variables: [String: String]
+
+    /// Resolves the variables that refer to files.
+    ///
+    /// - Throws: if such a file cannot be read, or if a variable holds a shell command, which this image does not run.
+    init(_ variables: [String: String], host: ContainerHost) throws(ToolFailure) {
+        self.variables = variables
+        try rejectCommands()
+        for secret in Self.secrets {
+            guard let name = self.variables.removeValue(forKey: secret.variable), !name.isEmpty
+            else { continue }
+            let path = "/etc/kafka/secrets/\(name)"
+            self.variables[secret.target] =
+                secret.isRead ? try host.read(path).trimmingWhitespace : path
+        }
+        for name in Self.bitnami.sorted() {
+            guard let path = self["\(name)_FILE"] else { continue }
+            self.variables["\(name)_FILE"] = nil
+            self.variables[name] = try host.read(path).trimmingWhitespace
+        }
+    }
+
+    /// The value of a variable, or nil if it is unset or empty.
+    subscript(name: String) -> String? { variables[name].flatMap { $0.isEmpty ? nil : $0 } }
+
+    /// The cluster ID that the environment specifies, if any.
+    var clusterID: String? {
+        self["CLUSTER_ID"] ?? self["KAFKA_KRAFT_CLUSTER_ID"] ?? self["KAFKA_CLUSTER_ID"]
+    }
+
+    /// The flags for `storage format` that specify the initial voters of a dynamic quorum (KIP-853).
+    var quorumFlags: [String] {
+        if let flags = self["STORAGE_FORMAT_ARGS"] {
+            return flags.split(whereSeparator: \.isWhitespace).map(String.init)
+        }
+        return self["KAFKA_INITIAL_CONTROLLERS"].map { ["--initial-controllers", $0] } ?? []
+    }
+
+    /// Whether any variable is specific to Bitnami's image.
+    var hasBitnamiVariables: Bool {
+        variables.keys.contains {
+            $0.hasPrefix("KAFKA_CFG_") || $0 == "ALLOW_PLAINTEXT_LISTENER"
+                || Self.bitnami.contains($0)
+        }
+    }
+
+    /// The configuration that the variables specify.
+    ///
+    /// - Throws: if two variables give one key different values.
+    func properties() throws(ToolFailure) -> Properties {
+        var properties = Properties()
+        var sources: [String: String] = [:]
+        for (variable, value) in variables.sorted(by: { $0.key < $1.key }) {
+            guard let key = Self.key(of: variable) else { continue }
+            if value.isEmpty, Self.unsetIfEmpty.contains(key) { continue }
+            if let other = sources[key], properties[key] != value {
+                throw .failed(
+                    "\(other) and \(variable) both set \(key), to different values. "
+                        + "Remove one of them.")
+            }
+            sources[key] = variable
+            properties[key] = value
+        }
+        return properties
+    }
+
+    /// The configuration key that a variable sets, or nil if it sets none.
+    static func key(of variable: String) -> String? {
+        guard let prefix = ["KAFKA_CFG_", "KAFKA_"].first(where: variable.hasPrefix),
+            !others.contains(variable), !bitnami.contains(variable),
+            !otherPrefixes.contains(where: variable.hasPrefix)
+        else { return nil }
+        var key = ""
+        var run = 0
+        for character in variable.dropFirst(prefix.count).lowercased() + "." {
+            if character == "_" {
+                run += 1
+                continue
+            }
+            // In a run of more than three underscores, dashes come first.
+            key += String(repeating: "-", count: run / 3)
+            key += ["", ".", "_"][run % 3]
+            run = 0
+            key.append(character)
+        }
+        key.removeLast()
+        return key.isEmpty ? nil : key
+    }
+
+    private func rejectCommands() throws(ToolFailure) {
+        guard let (name, instead) = Self.commands.first(where: { self[$0.name] != nil }) else {
+            return
+        }
+        throw .failed(
+            "\(name) is not supported, because this image does not run shell commands from "
+                + "variables. Remove it and \(instead).")
+    }
+
+    // MARK: Variable tables
+
+    /// Variables that name a file in `/etc/kafka/secrets`. The target receives a store's path or a password file's content.
+    private static let secrets: [(variable: String, target: String, isRead: Bool)] = [
+        ("KAFKA_SSL_KEYSTORE_FILENAME", "KAFKA_SSL_KEYSTORE_LOCATION", false),
+        ("KAFKA_SSL_KEYSTORE_CREDENTIALS", "KAFKA_SSL_KEYSTORE_PASSWORD", true),
+        ("KAFKA_SSL_KEY_CREDENTIALS", "KAFKA_SSL_KEY_PASSWORD", true),
+        ("KAFKA_SSL_TRUSTSTORE_FILENAME", "KAFKA_SSL_TRUSTSTORE_LOCATION", false),
+        ("KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "KAFKA_SSL_TRUSTSTORE_PASSWORD", true),
+    ]
+
+    /// Variables that the start scripts of other images evaluate as shell commands.
+    private static let commands: [(name: String, instead: String)] = [
+        ("HOSTNAME_COMMAND", "put the host name in KAFKA_ADVERTISED_LISTENERS"),
+        ("PORT_COMMAND", "put the port in KAFKA_ADVERTISED_LISTENERS"),
+        ("BROKER_ID_COMMAND", "set KAFKA_NODE_ID"),
+        ("KAFKA_BROKER_ID_COMMAND", "set KAFKA_NODE_ID"),
+        ("KAFKA_NODE_ID_COMMAND", "set KAFKA_NODE_ID"),
+        ("KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND", "set KAFKA_CONTROLLER_QUORUM_VOTERS"),
+        ("RACK_COMMAND", "set KAFKA_BROKER_RACK"),
+        ("CUSTOM_INIT_SCRIPT", "run the script in `command:`, followed by /etc/kafka/docker/run"),
+    ]
+
+    /// Variables of Bitnami's start script. Each can also be read from the file that `NAME_FILE` specifies.
+    private static let bitnami: Set<String> = [
+        "KAFKA_ENABLE_KRAFT", "KAFKA_KRAFT_CLUSTER_ID", "KAFKA_INITIAL_CONTROLLERS",
+        "KAFKA_MOUNTED_CONF_DIR", "KAFKA_SKIP_KRAFT_STORAGE_INIT",
+        "KAFKA_KRAFT_BOOTSTRAP_SCRAM_USERS", "KAFKA_CLIENT_LISTENER_NAME",
+        "KAFKA_CLIENT_SASL_MECHANISM", "KAFKA_CLIENT_USERS", "KAFKA_CLIENT_PASSWORDS",
+        "KAFKA_CLIENT_USER", "KAFKA_CLIENT_PASSWORD", "KAFKA_BROKER_USER", "KAFKA_BROKER_PASSWORD",
+        "KAFKA_INTER_BROKER_USER", "KAFKA_INTER_BROKER_PASSWORD", "KAFKA_CONTROLLER_USER",
+        "KAFKA_CONTROLLER_PASSWORD", "KAFKA_CERTIFICATE_PASSWORD", "KAFKA_TLS_TYPE",
+        "KAFKA_TLS_CLIENT_AUTH", "KAFKA_TLS_TRUSTSTORE_FILE", "KAFKA_ZOOKEEPER_PROTOCOL",
+        "KAFKA_ZOOKEEPER_USER", "KAFKA_ZOOKEEPER_PASSWORD",
+    ]
+
+    /// Other variables that configure a start script or the JVM rather than the broker.
+    private static let others: Set<String> = [
+        "KAFKA_VERSION", "KAFKA_HOME", "KAFKA_HEAP_OPTS", "KAFKA_OPTS", "KAFKA_DEBUG",
+        "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_GC_LOG_OPTS", "KAFKA_TOOLS_LOG4J_LOGLEVEL",
+        "KAFKA_CLUSTER_ID", "KAFKA_CREATE_TOPICS", "KAFKA_CREATE_TOPICS_SEPARATOR",
+    ]
+    private static let otherPrefixes = [
+        "KAFKA_JMX_", "KAFKA_LOG4J_", "KAFKA_REST_", "KAFKA_TLS_", "KAFKA_ZOOKEEPER_TLS_",
+    ]
+
+    /// Keys for which the start scripts of other images treat an empty variable as unset.
+    private static let unsetIfEmpty: Set<String> = [
+        "zookeeper.connect", "process.roles", "listeners", "advertised.listeners", "log.dirs",
+        "broker.id", "node.id", "controller.quorum.voters", "advertised.host.name",
+    ]
+}
+
+extension StringProtocol {
+    /// The text without leading and trailing whitespace.
+    var trimmingWhitespace: String {
+        var text = String(drop(while: \.isWhitespace))
+        while text.last?.isWhitespace == true { text.removeLast() }
+        return text
+    }
+}

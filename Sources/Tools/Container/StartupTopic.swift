@@ -1,0 +1,161 @@
+internal import Client
+internal import Configuration
+internal import Model
+internal import Platform
+internal import Ports
+internal import SASL
+internal import Wire
+internal import WireMessages
+
+/// A topic of `KAFKA_CREATE_TOPICS`, in the format of wurstmeister's image: `name:partitions:replicas[:cleanup.policy]`.
+struct StartupTopic: Hashable, Sendable {
+    let name: String
+    /// -1 for the broker's default.
+    let partitionCount: Int32
+    /// -1 for the broker's default.
+    let replicationFactor: Int16
+    let cleanupPolicy: String?
+
+    /// Parses the variable. Entries are separated by `KAFKA_CREATE_TOPICS_SEPARATOR`, or else by commas.
+    static func list(in environment: ContainerEnvironment) throws(ToolFailure) -> [StartupTopic] {
+        // wurstmeister's documentation gives the line break in the shell's notation.
+        let separators = (environment["KAFKA_CREATE_TOPICS_SEPARATOR"] ?? ",")
+            .replacing("$'\n'", with: "\n").replacing("$'\\n'", with: "\n")
+        var topics: [StartupTopic] = []
+        for entry in (environment["KAFKA_CREATE_TOPICS"] ?? "").split(whereSeparator: {
+            separators.contains($0) || $0.isNewline
+        }) where !entry.allSatisfy(\.isWhitespace) {
+            guard let topic = StartupTopic(entry) else {
+                throw .failed(
+                    "KAFKA_CREATE_TOPICS has an invalid entry, '\(entry.trimmingWhitespace)'. Write "
+                        + "name:partitions:replicas or name:partitions:replicas:cleanup.policy, "
+                        + "as in orders:3:1,users:1:1:compact.")
+            }
+            topics.append(topic)
+        }
+        return topics
+    }
+
+    private init?(_ entry: Substring) {
+        let fields = entry.split(separator: ":", omittingEmptySubsequences: false)
+            .map(\.trimmingWhitespace)
+        func number<Number: FixedWidthInteger>(at index: Int) -> Number? {
+            guard index < fields.count, !fields[index].isEmpty else { return -1 }
+            return Number(fields[index]).flatMap { $0 > 0 ? $0 : nil }
+        }
+        let policy = fields.count > 3 && !fields[3].isEmpty ? fields[3] : nil
+        guard fields.count <= 4, (1...249).contains(fields[0].utf8.count),
+            fields[0].allSatisfy({
+                $0.isASCII && ($0.isLetter || $0.isNumber || "._-".contains($0))
+            }),
+            let partitionCount: Int32 = number(at: 1), let replicationFactor: Int16 = number(at: 2),
+            SettingKind.entries(policy ?? "").allSatisfy(["compact", "delete"].contains)
+        else { return nil }
+        name = fields[0]
+        self.partitionCount = partitionCount
+        self.replicationFactor = replicationFactor
+        cleanupPolicy = policy
+    }
+}
+
+/// Creates the topics of `KAFKA_CREATE_TOPICS` through the local broker, with the broker's own credentials.
+struct StartupTopicCreator {
+    /// How long to wait for the quorum and for enough brokers.
+    static let timeout = Duration.seconds(600)
+    private static let requestTimeout = Duration.seconds(10)
+    private static let retryBackoff = Duration.milliseconds(200)
+
+    private let client: ClientConfiguration
+    private let host: ToolHost
+
+    init(node: NodeConfiguration, host: ToolHost) throws(ToolFailure) {
+        let name = node.interBrokerListener
+        guard let listener = node.brokerListeners.first(where: { $0.listener == name }) else {
+            throw .failed("The broker has no inter-broker listener.")
+        }
+        let isWildcard = ["", "0.0.0.0", "::"].contains(listener.host)
+        var client = ClientConfiguration(bootstrapServers: [
+            ServerAddress(host: isWildcard ? "localhost" : listener.host, port: listener.port)
+        ])
+        client.clientID = "container-start"
+        if listener.securityProtocol.isEncrypted {
+            do { client.tls = try node.tlsSettings(of: name) } catch { throw .failed("\(error)") }
+            // The certificate names the advertised host, not the local address.
+            client.tls?.checksHostNames = false
+        }
+        if let mechanism = node.ownMechanism(on: name) {
+            var properties = Properties()
+            properties["sasl.mechanism"] = mechanism.name
+            for key in ["sasl.jaas.config", "sasl.oauthbearer.token.endpoint.url"] {
+                properties[key] = node.settings.text(key, of: name, by: mechanism)
+            }
+            client.credentials = try host.credentials(listener.securityProtocol, properties)
+        }
+        self.client = client
+        self.host = host
+    }
+
+    /// Returns when all topics exist. An existing topic is left unchanged.
+    func create(_ topics: [StartupTopic]) async throws(ToolFailure) {
+        let runtime = try host.runtime()
+        let deadline = SystemClock.monotonic() + Self.timeout
+        var reported: String?
+        for topic in topics {
+            // A new client has only its bootstrap connection. The advertised address may not be reachable from here.
+            while let cause = try await attempt(topic, with: Admin(client, runtime: runtime)) {
+                guard SystemClock.monotonic() < deadline else { throw failure(topic, cause) }
+                if cause != reported {
+                    host.output.error("Waiting to create the topic \(topic.name): \(cause)")
+                }
+                reported = cause
+            }
+        }
+    }
+
+    /// Returns nil if the topic exists afterwards, or else the cause of a failure that is worth a retry.
+    private func attempt(
+        _ topic: StartupTopic, with admin: Admin
+    ) async throws(ToolFailure) -> String? {
+        var entry = CreateTopicsRequest.CreatableTopic()
+        entry.name = topic.name
+        entry.numPartitions = topic.partitionCount
+        entry.replicationFactor = topic.replicationFactor
+        if let policy = topic.cleanupPolicy {
+            var config = CreateTopicsRequest.CreatableTopicConfig()
+            config.name = "cleanup.policy"
+            config.value = policy
+            entry.configs = [config]
+        }
+        var request = CreateTopicsRequest()
+        request.topics = [entry]
+        request.timeoutMs = Int32(Self.requestTimeout.inMilliseconds)
+        let error: ClientError
+        do throws(ClientError) {
+            let result = try await admin.ask(request, within: Self.requestTimeout).message.topics
+            error = .refused(
+                result.first?.errorCode ?? .unknownServerError, message: result.first?.errorMessage)
+        } catch let failure {
+            error = failure
+        }
+        await admin.close()
+        switch error {
+        case .refused(.none, _):
+            host.output.error("Created the topic \(topic.name).")
+            return nil
+        case .refused(.topicAlreadyExists, _):
+            host.output.error("The topic \(topic.name) already exists and is left unchanged.")
+            return nil
+        case .refused(let code, _) where !error.isRetriable && code != .invalidReplicationFactor:
+            throw failure(topic, error.description)
+        default:
+            await admin.sleep(for: Self.retryBackoff)
+            return error.description
+        }
+    }
+
+    private func failure(_ topic: StartupTopic, _ cause: String) -> ToolFailure {
+        .failed(
+            "The topic \(topic.name) of KAFKA_CREATE_TOPICS could not be created: \(cause). The "
+                + "container stays unhealthy. Correct the cause and restart it.")
+    }
+}

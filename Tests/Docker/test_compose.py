@@ -1,0 +1,118 @@
+"""The README's walkthrough with docker/compose.yaml, and failover under Go clients on the host."""
+
+import os
+import re
+import subprocess
+import tempfile
+import threading
+
+from engine import HERE, ROOT, ComposeTest, compose_commands, run
+
+BROKERS = ["kafka-1", "kafka-2", "kafka-3"]
+
+
+def readme_commands():
+    """The `docker compose` commands of the README, in order."""
+    with open(os.path.join(ROOT, "README.md")) as file:
+        return re.findall(r"(?m)^docker compose (.*?)(?: +#.*)?$", file.read())
+
+
+class Walkthrough(ComposeTest):
+    def walk(self, command):
+        up, create, produce, consume, kill, describe, start, down = [line.split() for line in readme_commands()]
+        self.assertEqual((up, down), (["up", "-d"], ["down", "-v"]))
+
+        def typed(words, *more, **options):
+            # The test has no terminal, which docker-compose 1 requires without -T.
+            return self.compose(words[0], "-T", *words[1:], *more, timeout=45, **options).stdout
+
+        # As a user would, the test does not wait for the health checks.
+        self.up(command=command)
+        self.assertIn("Created topic t.", typed(create))
+        typed(produce, input="one\ntwo\n")
+        self.assertEqual(sorted(typed(consume, "--max-messages", "2").split()), ["one", "two"])
+
+        self.compose(*kill)
+        self.wait_for("new leaders", lambda: len(re.findall(r"Leader: [13]\s", typed(describe))) == 3)
+        typed(produce, input="three\n")
+        self.assertEqual(sorted(typed(consume, "--max-messages", "3").split()), ["one", "three", "two"])
+        self.compose(*start)
+        self.wait_for("a full ISR", lambda: len(re.findall(r"Isr: \d,\d,\d", typed(describe))) == 3)
+
+    def test_the_readme_commands_work_with_each_installed_compose(self):
+        for command in compose_commands():
+            with self.subTest(command):
+                self.walk(command)
+            self.doCleanups()
+
+    def test_separate_controllers_and_brokers_form_one_cluster(self):
+        self.up(os.path.join(ROOT, "docker", "compose.isolated.yaml"))
+        self.wait_until("healthy", "controller-1", *BROKERS)
+        self.execute("kafka-1", "cub kafka-ready -b localhost:9092 3 30")
+
+    def test_the_failover_demonstration_loses_nothing(self):
+        self.assertIn("nothing was lost", run(os.path.join(ROOT, "docker", "failover-demo.sh"), timeout=400).stdout)
+
+
+class Failover(ComposeTest):
+    @classmethod
+    def setUpClass(cls):
+        directory = tempfile.TemporaryDirectory(prefix="martlet-docker-")
+        cls.addClassCleanup(directory.cleanup)
+        cls.program = os.path.join(directory.name, "failover")
+        run("go", "build", "-o", cls.program, os.path.join(HERE, "failover", "main.go"), timeout=600,
+            env={**os.environ, "GOPATH": "/usr/share/gocode", "GO111MODULE": "off", "GOFLAGS": ""})
+
+    def start_clients(self, client):
+        """Starts the Go program. Returns it, and a function that lists (partition, value, time) for a kind of event."""
+        process = self.enterContext(subprocess.Popen(
+            [self.program, client, "localhost:9092", "t", "3"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            stderr=self.enterContext(tempfile.TemporaryFile()), text=True))
+        lines = []
+        reader = threading.Thread(target=lambda: [lines.append(line.split()) for line in process.stdout])
+        reader.start()
+        self.addCleanup(reader.join)
+        self.addCleanup(process.kill)
+
+        def events(kind):
+            self.assertIsNone(process.poll(), "the Go program exited")
+            return [(int(line[1]), line[2], int(line[3])) for line in lines[:] if line[0] == kind]
+
+        return process, events
+
+    def kill_a_leader(self, client):
+        self.up()
+        self.wait_until("healthy", *BROKERS)
+        topics = "kafka-topics.sh --bootstrap-server localhost:9092 --topic t"
+        self.execute("kafka-1", f"{topics} --create --partitions 3 --replication-factor 3")
+        process, events = self.start_clients(client)
+        self.wait_for("consumed records of all partitions", lambda: len({e[0] for e in events("read")}) == 3)
+
+        # Broker 1 is also the only bootstrap server of the clients.
+        affected = int(re.search(r"Partition: (\d)\s+Leader: 1\s", self.execute("kafka-1", f"{topics} --describe").stdout)[1])
+
+        def times():
+            return [time for partition, _, time in events("acked") if partition == affected]
+
+        first = len(times()) - 1
+        self.compose("kill", "kafka-1")
+        before = len(times())
+        self.wait_for("acknowledgements from the new leader", lambda: len(times()) > before + 100)
+        process.stdin.write("stop\n")
+        process.stdin.flush()
+        self.wait_for("the producer to stop", lambda: events("stopped"))
+        acked = {event[:2] for event in events("acked")}
+        self.wait_for("every acknowledged record", lambda: acked <= {event[:2] for event in events("read")})
+
+        during = times()[first:]
+        gap = max(later - earlier for earlier, later in zip(during, during[1:]))
+        print(f"\n{client}: {len(acked)} records acknowledged and consumed, {len(events('failed'))} delivery errors; "
+              f"the killed leader's partition had no acknowledgement for {gap / 1000:.2f} s", flush=True)
+        self.compose("start", "kafka-1")
+        self.wait_until("healthy", "kafka-1")
+
+    def test_sarama_loses_no_acknowledged_record_when_a_leader_is_killed(self):
+        self.kill_a_leader("sarama")
+
+    def test_confluent_kafka_go_loses_no_acknowledged_record_when_a_leader_is_killed(self):
+        self.kill_a_leader("confluent")

@@ -1,0 +1,155 @@
+"""Compose files and Testcontainers modules that were written for other images of Kafka."""
+
+import os
+import shutil
+import sys
+import tempfile
+import unittest
+
+from confluent_kafka import Consumer, KafkaException, Producer
+from confluent_kafka.admin import AdminClient
+from engine import HERE, IMAGE, ROOT, TIMEOUT, ComposeTest, run
+
+sys.path.append(os.path.join(ROOT, "Tests", "Integration"))
+from certificates import Certificates
+
+# The tests remove their containers themselves, so Testcontainers need not pull its reaper.
+os.environ["TESTCONTAINERS_RYUK_DISABLED"] = "true"
+# Like the other tests, these reach published ports on loopback.
+os.environ["TESTCONTAINERS_CONNECTION_MODE"] = "docker_host"
+os.environ["TESTCONTAINERS_HOST_OVERRIDE"] = "127.0.0.1"
+from testcontainers.community.kafka import KafkaContainer
+
+
+class Bitnami(ComposeTest):
+    def topics(self, flags, user=None, password=None, mechanism="SCRAM-SHA-256"):
+        module = "plain.PlainLoginModule" if mechanism == "PLAIN" else "scram.ScramLoginModule"
+        config = "default.api.timeout.ms=5000\n" if user is None else (
+            f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\nsasl.jaas.config="
+            f'org.apache.kafka.common.security.{module} required username="{user}" password="{password}";\n')
+        return self.execute(
+            "a", f"cat > /tmp/client; kafka-topics.sh --bootstrap-server a:9092 --command-config /tmp/client {flags}",
+            input=config, check=False)
+
+    def test_three_nodes_form_one_cluster_that_enforces_sasl_and_acls(self):
+        self.up("bitnami-sasl.yaml")
+        self.wait_until("healthy", "a", "b", "c")
+        for mechanism in "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512":
+            described = self.topics("--describe --topic orders", "admin", "admin-secret", mechanism)
+            self.assertRegex(described.stdout, r"PartitionCount: 2\s+ReplicationFactor: 3", described.stderr)
+        self.assertNotEqual(self.topics("--list").returncode, 0)
+        self.assertNotEqual(self.topics("--list", "admin", "wrong").returncode, 0)
+        self.assertNotEqual(self.topics("--list", "user", "bitnami").returncode, 0)
+        denied = self.topics("--create --topic mine", "guest", "guest-secret")
+        self.assertIn("authorization failed", (denied.stdout + denied.stderr).lower().replace("_", " "))
+        for service in "a", "b":
+            self.execute(service, "grep Ym10bmFtaS1zYXNsLXRlcw /bitnami/kafka/data/meta.properties")
+
+    def test_tls_requires_a_client_certificate(self):
+        directory = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-docker-"))
+        os.chmod(directory, 0o755)
+        certificates = Certificates(directory)
+        certificates.make("node")
+        certificates.make("client")
+        for source, target in ("node.key", "keystore.key"), ("node.crt", "keystore.pem"), ("ca.pem", "truststore.pem"):
+            os.chmod(shutil.copy(certificates.path(source), certificates.path(f"kafka.{target}")), 0o644)
+        self.up("bitnami-tls.yaml", CERTIFICATES=directory)
+        self.wait_until("healthy", "kafka")
+
+        def topics(name, timeout):
+            admin = AdminClient({"bootstrap.servers": "127.0.0.1:19092", "log_level": 0, **certificates.librdkafka(name)})
+            return admin.list_topics(timeout=timeout).topics
+
+        self.assertIn("orders", topics("client", TIMEOUT))
+        with self.assertRaises(KafkaException):
+            topics(None, 3)
+
+
+class Confluent(ComposeTest):
+    def test_health_checks_and_tool_containers_work(self):
+        self.up("confluent-tools.yaml")
+        self.wait_until("healthy", "kafka", "client")
+        self.wait_until("exited 0", "init")
+        self.assertIn("PartitionCount: 4", self.execute("client", "kafka-topics --bootstrap-server kafka:9092 --describe").stdout)
+        self.assertIn("ready", self.execute("kafka", "healthcheck").stdout)
+        self.assertIn("has not started", self.execute("never-started", "healthcheck", check=False).stdout)
+        self.assertIn("The cluster has 1", self.execute("client", "cub kafka-ready -b kafka:9092 2 3", check=False).stderr)
+
+
+class ZooKeeper(ComposeTest):
+    def test_one_broker_runs_and_further_brokers_refuse_to_start(self):
+        with open(os.path.join(HERE, "files", "zookeeper.Dockerfile")) as file:
+            run("docker", "build", "--network", "host", "--tag", "martlet-test-zookeeper", "--build-arg",
+                f"BASE_IMAGE={os.environ.get('BASE_IMAGE', 'debian:bookworm-slim')}", "-", input=file.read(), timeout=900)
+        self.up("zookeeper.yaml", "zookeeper")
+        self.wait_for("ZooKeeper", lambda: self.execute("zookeeper", ": > /dev/tcp/localhost/2181", check=False).returncode == 0)
+        self.compose("up", "-d", "--scale", "kafka=3")
+        self.wait_for("two refusals", lambda: self.states("kafka") == ["exited 1", "exited 1", "healthy"])
+        self.assertEqual(self.logs("kafka").count("already uses the same ZooKeeper"), 2)
+        self.assertEqual(self.logs("kafka").count("runs as a single-node cluster"), 1)
+
+        running = run("docker", "ps", "-q", "--filter", "label=com.docker.compose.project=martlet-test",
+                      "--filter", "label=com.docker.compose.service=kafka").stdout.strip()
+        run("docker", "restart", running)
+        self.wait_for("the restart", lambda: "healthy" in self.states("kafka"))
+        described = run("docker", "exec", running, "kafka-topics.sh", "--bootstrap-server", "localhost:9092", "--describe").stdout
+        self.assertRegex(described, r"Topic: orders\s.*PartitionCount: 3")
+        self.assertRegex(described, r"Topic: users\s.*cleanup.policy=compact")
+
+
+class Testcontainers(unittest.TestCase):
+    def round_trip(self, servers):
+        producer = Producer({"bootstrap.servers": servers})
+        producer.produce("t", b"hello")
+        self.assertEqual(producer.flush(TIMEOUT), 0)
+        consumer = Consumer({"bootstrap.servers": servers, "group.id": "g", "auto.offset.reset": "earliest"})
+        try:
+            consumer.subscribe(["t"])
+            self.assertEqual(consumer.poll(TIMEOUT).value(), b"hello")
+        finally:
+            consumer.close()
+
+    def test_the_python_module_in_zookeeper_mode(self):
+        with KafkaContainer(IMAGE) as kafka:
+            self.round_trip(kafka.get_bootstrap_server())
+
+    def test_the_python_module_in_kraft_mode(self):
+        # The module reads the tag as a version of Confluent Platform.
+        tag = "martlet-test-confluent:8.0.0"
+        run("docker", "tag", IMAGE, tag)
+        self.addCleanup(run, "docker", "rmi", tag)
+        with KafkaContainer(tag).with_kraft() as kafka:
+            self.round_trip(kafka.get_bootstrap_server())
+
+    def start_as_other_modules_do(self, script):
+        """Runs a start script with the variables that the Java and Go modules set, and waits for their log line."""
+        variables = {
+            "CLUSTER_ID": "4L6g3nShT-eMCtK--X86sw", "KAFKA_NODE_ID": "1", "KAFKA_PROCESS_ROLES": "broker,controller",
+            "KAFKA_LISTENERS": "PLAINTEXT://0.0.0.0:9092,BROKER://0.0.0.0:9093,CONTROLLER://0.0.0.0:9094",
+            "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "BROKER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
+            "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://127.0.0.1:19092,BROKER://localhost:9093",
+            "KAFKA_INTER_BROKER_LISTENER_NAME": "BROKER", "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER",
+            "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@localhost:9094", "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": "1",
+            "KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS": "0", "KAFKA_LOG_FLUSH_INTERVAL_MESSAGES": str(2**63 - 1),
+        }
+        container = run("docker", "run", "-d", "-p", "127.0.0.1:19092:9092",
+                        *[f"--env={name}={value}" for name, value in variables.items()], IMAGE, "bash", "-c", script).stdout.strip()
+        self.addCleanup(run, "docker", "rm", "--force", "--volumes", container)
+        run("bash", "-c", f"grep -m 1 'Transitioning from RECOVERY to RUNNING' < <(docker logs -f {container} 2>&1)")
+        self.round_trip("127.0.0.1:19092")
+
+    def test_the_start_script_of_javas_kafka_container(self):
+        self.start_as_other_modules_do("/etc/kafka/docker/run")
+
+    def test_the_start_script_of_javas_confluent_kafka_container(self):
+        self.start_as_other_modules_do("/etc/confluent/docker/run")
+
+    def test_a_start_script_that_formats_with_a_random_id_as_the_go_module_does(self):
+        self.start_as_other_modules_do("""
+            cd /etc/confluent/docker
+            source bash-config
+            sed -i /ZOOKEEPER/d configure
+            echo 'kafka-storage format --ignore-formatted -t $(kafka-storage random-uuid) -c /etc/kafka/kafka.properties' >> configure
+            echo > ensure
+            ./configure
+            ./launch""")
