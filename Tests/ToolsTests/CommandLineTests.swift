@@ -77,9 +77,7 @@ struct BootstrapServersTests {
     }
 
     @Test func `the environment variable does not become a broker setting in a container`() {
-        #expect(
-            ContainerEnvironment.properties(environment: [BootstrapServers.variable: "a:1"])
-                == ContainerEnvironment.properties(environment: [:]))
+        #expect(ContainerEnvironment.key(of: BootstrapServers.variable) == nil)
     }
 }
 

@@ -69,9 +69,16 @@ struct ContainerCompatibilityTests {
     @Test func `Bitnami variables configure a quorum without warnings`() throws {
         let more = ["ALLOW_PLAINTEXT_LISTENER": "yes", "KAFKA_ENABLE_KRAFT": "yes"]
         let node = try ContainerConfiguration.validated(bitnami + more).node
-        #expect(node.staticVoters.count == 3 && node.nodeID == BrokerID(0))
+        #expect(node.staticVoters.count == 3 && node.nodeID.rawValue == 0)
         #expect(node.advertisedListeners.map(\.host) == ["container", "container"])
         #expect(node.warnings.isEmpty)
+    }
+
+    @Test func `a small Bitnami cluster has internal topics with one replica`() throws {
+        let key = "offsets.topic.replication.factor"
+        let single = bitnami + ["KAFKA_CFG_CONTROLLER_QUORUM_VOTERS": "0@a:9093"]
+        #expect(try ContainerConfiguration.validated(single).properties[key] == "1")
+        #expect(try ContainerConfiguration.validated(bitnami).properties[key] == nil)
     }
 
     @Test func `two variables with different values for one key are rejected`() {

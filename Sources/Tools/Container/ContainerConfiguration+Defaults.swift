@@ -27,6 +27,11 @@ extension ContainerConfiguration {
             addControllerListener(isSingleNode: isSingleNode)
         }
         if isSingleNode { try formSingleNodeQuorum() }
+        // Bitnami's image gives the internal topics one replica, and files with fewer than three brokers rely on that.
+        let hasThreeBrokers = isController && list("controller.quorum.voters").count >= 3
+        if environment["KAFKA_CFG_PROCESS_ROLES"] != nil, !hasThreeBrokers {
+            for key in Self.internalTopicReplicas { setDefault(key, "1") }
+        }
     }
 
     /// - Parameter followsAdvertised: whether to listen on the advertised ports, as Apache's and Confluent's images do.

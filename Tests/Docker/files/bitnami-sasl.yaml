@@ -22,9 +22,9 @@ x-environment: &environment
   KAFKA_CONTROLLER_PASSWORD: controller-secret
   KAFKA_CREATE_TOPICS: orders:2:3
 services:
-  a: {<<: *node, volumes: ["a:/bitnami/kafka"], environment: {<<: *environment, KAFKA_CFG_NODE_ID: "0"}}
-  b: {<<: *node, volumes: ["b:/bitnami"], environment: {<<: *environment, KAFKA_CFG_NODE_ID: "1"}}
+  a: {<<: *node, volumes: ["data-a:/bitnami/kafka"], environment: {<<: *environment, KAFKA_CFG_NODE_ID: "0"}}
+  b: {<<: *node, volumes: ["data-b:/bitnami"], environment: {<<: *environment, KAFKA_CFG_NODE_ID: "1"}}
   c: {<<: *node, environment: {<<: *environment, KAFKA_CFG_NODE_ID: "2"}}
 volumes:
-  a:
-  b:
+  data-a:
+  data-b:

@@ -1,6 +1,6 @@
 # The services beside the three nodes of docker/compose.yaml, whose directory paths here start from:
 #
-#   docker compose -f docker/compose.yaml -f docs/examples/orders/compose.yaml up --build -d
+#   docker compose -p martlet -f docker/compose.yaml -f docs/examples/orders/compose.yaml up -d
 
 x-service: &service
   image: martlet-orders
