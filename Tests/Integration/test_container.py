@@ -143,7 +143,7 @@ class Container(unittest.TestCase):
         self.assertIn("many for configuration num.partitions", done.stderr)
         self.assertFalse(os.path.exists(os.path.join(self.directory, "data")))
 
-    def refusal(self, environment):
+    def rejection(self, environment):
         done = subprocess.run(
             [BINARY, "container-start", "--config-dir", self.config, "--mounted", self.mounted],
             env=environment, capture_output=True, text=True, timeout=60)
@@ -209,16 +209,16 @@ class Container(unittest.TestCase):
         self.assertIn("[KafkaServer id=7] started", self.log())
         run("topics", *self.servers(), "--create", "--topic", "t")
         second = {**environment, "KAFKA_BROKER_ID": "8", "KAFKA_LOG_DIRS": os.path.join(self.directory, "second")}
-        self.assertIn("broker 7 already uses the same ZooKeeper", self.refusal(second))
+        self.assertIn("broker 7 already uses the same ZooKeeper", self.rejection(second))
         unavailable = {**second, "KAFKA_ZOOKEEPER_CONNECT": f"127.0.0.1:{PORT + 3}"}
-        self.assertIn("its ID is 8 rather than 1", self.refusal(unavailable))
+        self.assertIn("its ID is 8 rather than 1", self.rejection(unavailable))
 
     def test_a_file_mounted_over_the_generated_one_is_used_and_not_overwritten(self):
         os.mkdir(self.config)
         path = os.path.join(self.config, "server.properties")
         with open(path, "w") as file:
             file.write("num.partitions=many\n")
-        self.assertIn("many for configuration num.partitions", self.refusal(self.environment(TMPDIR=self.directory)))
+        self.assertIn("many for configuration num.partitions", self.rejection(self.environment(TMPDIR=self.directory)))
         with open(path) as file:
             self.assertEqual(file.read(), "num.partitions=many\n")
 

@@ -57,7 +57,7 @@ struct ContainerCompatibilityTests {
         return bitnami + ["KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP": map] + more
     }
 
-    private func refusal(_ variables: [String: String]) -> String {
+    private func rejection(_ variables: [String: String]) -> String {
         do {
             _ = try ContainerConfiguration.validated(variables)
             return "accepted"
@@ -82,8 +82,8 @@ struct ContainerCompatibilityTests {
     }
 
     @Test func `two variables with different values for one key are rejected`() {
-        #expect(refusal(bitnami + ["KAFKA_NODE_ID": "1"]).contains("both set node.id"))
-        #expect(refusal(bitnami + ["KAFKA_NODE_ID": "0"]) == "accepted")
+        #expect(rejection(bitnami + ["KAFKA_NODE_ID": "1"]).contains("both set node.id"))
+        #expect(rejection(bitnami + ["KAFKA_NODE_ID": "0"]) == "accepted")
     }
 
     @Test func `the mounted volume selects the data directory`() throws {
@@ -140,12 +140,12 @@ struct ContainerCompatibilityTests {
 
     @Test func `protection that no listener would enforce is rejected`() {
         let users = ["KAFKA_CLIENT_USERS": "ann", "KAFKA_CLIENT_PASSWORDS": "a"]
-        #expect(refusal(bitnami + users).contains("no listener uses SASL"))
-        #expect(refusal(bitnami + ["ALLOW_PLAINTEXT_LISTENER": "no"]).contains("forbids"))
-        #expect(refusal(bitnami + ["KAFKA_CLIENT_USERS": "a,b"]).contains("lists 2 users"))
-        #expect(refusal(bitnami(client: "SSL")).contains("kafka.keystore.jks is missing"))
+        #expect(rejection(bitnami + users).contains("no listener uses SASL"))
+        #expect(rejection(bitnami + ["ALLOW_PLAINTEXT_LISTENER": "no"]).contains("forbids"))
+        #expect(rejection(bitnami + ["KAFKA_CLIENT_USERS": "a,b"]).contains("lists 2 users"))
+        #expect(rejection(bitnami(client: "SSL")).contains("kafka.keystore.jks is missing"))
         let builder = ["KAFKA_CFG_PRINCIPAL_BUILDER_CLASS": "org.example.Builder"]
-        #expect(refusal(bitnami + builder).contains("custom principal builders"))
+        #expect(rejection(bitnami + builder).contains("custom principal builders"))
     }
 
     @Test func `Bitnami's TLS listeners require client certificates unless they use SASL`() throws {
@@ -206,15 +206,15 @@ struct ContainerCompatibilityTests {
             ["KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": "3"], ["KAFKA_MIN_INSYNC_REPLICAS": "2"],
             ["KAFKA_DEFAULT_REPLICATION_FACTOR": "2"], ["KAFKA_CREATE_TOPICS": "a:1:2"],
         ] {
-            #expect(refusal(zooKeeper + more).contains("separate cluster"))
-            #expect(refusal(more).contains("separate cluster"))
+            #expect(rejection(zooKeeper + more).contains("separate cluster"))
+            #expect(rejection(more).contains("separate cluster"))
         }
     }
 
     @Test func `only one broker of a ZooKeeper ensemble may start`() throws {
         func mayStart(_ id: String?, holder: String?, isFormatted: Bool = false) throws -> Bool {
             try ZooKeeperClaim(connect: "zk", brokerID: id, hostName: "a")
-                .refusal(holder: holder, isFormatted: isFormatted) == nil
+                .rejection(holder: holder, isFormatted: isFormatted) == nil
         }
         #expect(try mayStart("7", holder: "broker 7"))
         #expect(try !mayStart("1", holder: "broker 7"))
@@ -236,7 +236,7 @@ struct ContainerCompatibilityTests {
         ]).properties
         #expect(properties["advertised.listeners"] == "PLAINTEXT://192.0.2.1:9095")
         #expect(properties["listeners"]?.hasPrefix("PLAINTEXT://:9092,") == true)
-        #expect(refusal(["HOSTNAME_COMMAND": "hostname"]).contains("HOSTNAME_COMMAND is not"))
+        #expect(rejection(["HOSTNAME_COMMAND": "hostname"]).contains("HOSTNAME_COMMAND is not"))
     }
 
     // MARK: Topics

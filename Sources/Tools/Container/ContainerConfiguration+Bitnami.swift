@@ -14,8 +14,8 @@ extension ContainerConfiguration {
         bitnamiConfigDirectories.map { "\($0)/\(name)" }.first(where: host.exists)
     }
 
-    /// Whether only Bitnami's image would understand the listeners. One stray Bitnami variable in a file for another image
-    /// must not bring in Bitnami's defaults, such as its well-known password.
+    /// Whether only Bitnami's image would understand the listeners. One stray Bitnami variable in a file for another
+    /// image must not bring in Bitnami's defaults, such as its well-known password.
     private var hasBitnamiListeners: Bool {
         environment["KAFKA_CFG_LISTENERS"] != nil
             || environment["KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP"] != nil
@@ -39,7 +39,7 @@ extension ContainerConfiguration {
         try configureSASL()
     }
 
-    /// Throws if the variables ask for authentication that no listener would enforce.
+    /// Throws if the variables specify authentication that no listener would enforce.
     private mutating func checkPlaintextListeners() throws(ToolFailure) {
         guard isBroker else { return }
         let listeners = listenerNames.filter { !controllerListenerNames.contains($0) }

@@ -54,7 +54,7 @@ extension ContainerConfiguration {
 
     /// Adds the controller listener if `listeners` lacks it.
     ///
-    /// A listener that the user did not ask for must not bypass the security of the others. On a secured single node it
+    /// A listener that the user did not request must not bypass the security of the others. On a secured single node it
     /// therefore binds to loopback. With an authorizer it also requires a generated password, because a plaintext
     /// controller listener would need `User:ANONYMOUS` as a super user.
     private mutating func addControllerListener(isSingleNode: Bool) {

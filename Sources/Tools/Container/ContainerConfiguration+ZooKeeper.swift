@@ -1,7 +1,8 @@
 internal import Configuration
 
 extension ContainerConfiguration {
-    /// Translates `port`, `host.name`, `advertised.host.name` and `advertised.port`, which Kafka 3 removed, to listeners.
+    /// Translates `port`, `host.name`, `advertised.host.name` and `advertised.port`, which Kafka 3 removed, to
+    /// listeners.
     mutating func translateLegacyAddress() {
         // Kubernetes and `docker run --link` set KAFKA_PORT to a URL, which is not a setting.
         let port = properties["port"].flatMap { UInt16($0) }

@@ -3,9 +3,9 @@ internal import Model
 
 /// The configuration of a node in a container, derived from its variables and mounted files (decision 70).
 ///
-/// Variables take precedence over a mounted `server.properties`. Without a mounted file, every key that no variable sets
-/// gets a default with which a single node starts. Unlike in Apache's image, one variable does not remove the other
-/// defaults. A file without keys counts as no file.
+/// Variables take precedence over a mounted `server.properties`. Without a mounted file, every key that no variable
+/// sets gets a default with which a single node starts. Unlike in Apache's image, one variable does not remove the
+/// other defaults. A file without keys counts as no file.
 struct ContainerConfiguration {
     let environment: ContainerEnvironment
     let host: ContainerHost
@@ -13,14 +13,15 @@ struct ContainerConfiguration {
     var properties: Properties
     /// The `--add-scram` values for `storage format`.
     var scramCredentials: [String] = []
-    /// Messages for the container's log about decisions that the user did not ask for.
+    /// Messages for the container's log about decisions that the user did not request.
     var notices: [String] = []
     /// Set if the node was configured for ZooKeeper and runs as a single-node cluster instead.
     var zooKeeperClaim: ZooKeeperClaim?
     /// The topics of `KAFKA_CREATE_TOPICS`.
     let topics: [StartupTopic]
 
-    /// - Parameter mountedPaths: the paths at which to look for a mounted `server.properties`, before those of other images.
+    /// - Parameter mountedPaths: the paths at which to look for a mounted `server.properties`, before those of other
+    ///   images.
     /// - Throws: if the node would not behave as the variables specify.
     init(
         variables: [String: String], mountedPaths: [String], host: ContainerHost
@@ -110,8 +111,8 @@ struct ContainerConfiguration {
 
     /// Restores underscores and dashes in the listener and mechanism of `listener.name.…` keys.
     ///
-    /// `KAFKA_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH` maps to `listener.name.sasl.ssl.ssl.client.auth`. The broker would
-    /// ignore that key, and the listener `SASL_SSL` would not require client certificates.
+    /// `KAFKA_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH` maps to `listener.name.sasl.ssl.ssl.client.auth`. The broker
+    /// would ignore that key, and the listener `SASL_SSL` would not require client certificates.
     private mutating func restoreListenerPrefixes() {
         let prefix = "listener.name."
         let names = listenerNames.map { $0.lowercased() }.sorted { $0.count < $1.count }

@@ -106,7 +106,8 @@ struct ContainerEnvironment {
 
     // MARK: Variable tables
 
-    /// Variables that name a file in `/etc/kafka/secrets`. The target receives a store's path or a password file's content.
+    /// Variables that name a file in `/etc/kafka/secrets`. The target receives a store's path or a password file's
+    /// content.
     private static let secrets: [(variable: String, target: String, isRead: Bool)] = [
         ("KAFKA_SSL_KEYSTORE_FILENAME", "KAFKA_SSL_KEYSTORE_LOCATION", false),
         ("KAFKA_SSL_KEYSTORE_CREDENTIALS", "KAFKA_SSL_KEYSTORE_PASSWORD", true),

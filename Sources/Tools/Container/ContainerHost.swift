@@ -2,7 +2,7 @@ internal import Model
 internal import Platform
 internal import Ports
 
-/// The facts about a container, other than its variables, that its configuration depends on.
+/// The host name, mounts and files of a container, which its configuration depends on.
 ///
 /// Tests create one from literal values, so that they need neither a container nor files.
 struct ContainerHost {

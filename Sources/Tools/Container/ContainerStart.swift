@@ -6,8 +6,8 @@ internal import Ports
 
 /// `martlet container-start`, the default command of the container image.
 ///
-/// It writes `server.properties`, formats new storage, and then replaces itself with `martlet server-start`, so that the
-/// node receives the engine's signals directly.
+/// It writes `server.properties`, formats new storage, and then replaces itself with `martlet server-start`, so that
+/// the node receives the engine's signals directly.
 enum ContainerStart: Tool {
     static let name = "container-start"
     static let summary = "Start a node as its environment says (KAFKA_NODE_ID, ..., CLUSTER_ID)."
@@ -61,7 +61,7 @@ enum ContainerStart: Tool {
         let storedClusterID = try storedClusterID(node, host)
         if let claim = configuration.zooKeeperClaim {
             let holder = await claim.register(using: try host.runtime())
-            if let reason = claim.refusal(holder: holder, isFormatted: storedClusterID != nil) {
+            if let reason = claim.rejection(holder: holder, isFormatted: storedClusterID != nil) {
                 throw .failed(reason)
             }
         }
@@ -142,7 +142,8 @@ enum ContainerStart: Tool {
         return stored?.clusterID
     }
 
-    /// Bitnami's image runs these scripts before the broker starts. They may configure security, so skipping them is unsafe.
+    /// Bitnami's image runs these scripts before the broker starts. They may configure security, so skipping them is
+    /// unsafe.
     private static func rejectInitScripts(_ host: ToolHost) throws(ToolFailure) {
         guard host.fileSystem.exists(initScriptsDirectory) else { return }
         let names: [String]

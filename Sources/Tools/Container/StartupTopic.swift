@@ -7,7 +7,8 @@ internal import SASL
 internal import Wire
 internal import WireMessages
 
-/// A topic of `KAFKA_CREATE_TOPICS`, in the format of wurstmeister's image: `name:partitions:replicas[:cleanup.policy]`.
+/// A topic of `KAFKA_CREATE_TOPICS`, in the format of wurstmeister's image:
+/// `name:partitions:replicas[:cleanup.policy]`.
 struct StartupTopic: Hashable, Sendable {
     let name: String
     /// -1 for the broker's default.

@@ -6,7 +6,7 @@ internal import Ports
 /// A broker's claim to be the only broker of a ZooKeeper ensemble (decision 71).
 ///
 /// A container cannot see the other services of its compose file. Brokers that Kafka would have joined into one cluster
-/// share a ZooKeeper, however. The first broker creates a znode there, and every other broker finds it and refuses to start.
+/// share a ZooKeeper, however. The first broker creates a znode there, and every other broker finds it and exits.
 struct ZooKeeperClaim: Hashable, Sendable {
     /// How long to wait for a ZooKeeper on another host that exists but does not respond yet.
     static let startupTimeout = Duration.seconds(20)
@@ -44,7 +44,7 @@ struct ZooKeeperClaim: Hashable, Sendable {
     /// - Parameters:
     ///   - holder: the owner that ZooKeeper has recorded, or nil if ZooKeeper was not available.
     ///   - isFormatted: whether this broker's storage shows that it has run before.
-    func refusal(holder: String?, isFormatted: Bool) -> String? {
+    func rejection(holder: String?, isFormatted: Bool) -> String? {
         // A recreated container has a new host name, and a restarted one may find ZooKeeper down.
         if holder == owner || (isFormatted && (holder == nil || brokerID == nil)) { return nil }
         let evidence: String
