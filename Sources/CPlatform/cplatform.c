@@ -11,6 +11,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <poll.h>
@@ -579,4 +580,42 @@ int martlet_kill(int process, int signal) { return RETRYING(kill(process, signal
 
 int64_t martlet_executable_path(char *buffer, size_t count) {
     return RETRYING(readlink("/proc/self/exe", buffer, count));
+}
+
+// MARK: pending log lines
+
+static _Atomic int64_t pending_log_lines;
+static int crash_wait_milliseconds;
+static struct sigaction actions_before[NSIG];
+
+void martlet_add_pending_log_lines(int64_t change) { atomic_fetch_add(&pending_log_lines, change); }
+
+int martlet_await_log_lines(int milliseconds) {
+    for (int waited = 0; waited < milliseconds && atomic_load(&pending_log_lines) > 0; waited++) {
+        poll(NULL, 0, 1);
+    }
+    return atomic_load(&pending_log_lines) <= 0;
+}
+
+static void await_log_lines_and_crash(int number, siginfo_t *info, void *context) {
+    (void)context;
+    struct pollfd output = {.fd = STDERR_FILENO, .events = POLLOUT};
+    if (martlet_await_log_lines(crash_wait_milliseconds) && poll(&output, 1, 0) > 0) {
+        sigaction(number, &actions_before[number], NULL);
+    } else {
+        // The runtime's handler would block while it prints a backtrace.
+        signal(number, SIG_DFL);
+    }
+    // A faulting instruction runs again when the handler returns. Other signals must be raised again.
+    if (info->si_code <= 0 || number == SIGTRAP) raise(number);
+}
+
+void martlet_await_log_lines_on_crash(int milliseconds) {
+    static const int fatal[] = {SIGILL, SIGTRAP, SIGABRT, SIGBUS, SIGFPE, SIGSEGV};
+    crash_wait_milliseconds = milliseconds;
+    struct sigaction action = {.sa_sigaction = await_log_lines_and_crash, .sa_flags = SA_SIGINFO | SA_ONSTACK};
+    sigemptyset(&action.sa_mask);
+    for (size_t index = 0; index < sizeof fatal / sizeof *fatal; index++) {
+        sigaction(fatal[index], &action, &actions_before[fatal[index]]);
+    }
 }

@@ -125,6 +125,12 @@ public enum HostProcess {
                 let part = unsafe UnsafeBufferPointer(rebasing: rest)
                 let written = unsafe write(STDERR_FILENO, part.baseAddress, part.count)
                 if written < 0, errno == EINTR { continue }
+                if written < 0, errno == EAGAIN {
+                    // The parent process made the descriptor non-blocking.
+                    var output = pollfd(fd: STDERR_FILENO, events: Int16(POLLOUT), revents: 0)
+                    _ = unsafe poll(&output, 1, -1)
+                    continue
+                }
                 guard written > 0 else { return }
                 unsafe rest = rest.dropFirst(written)
             }

@@ -5,6 +5,9 @@ extension Catalogue {
     public static let clusterID = MetricDefinition(
         "kafka_server_kafkaserver_clusterid", .gauge, labels: ["clusterId"],
         "1, with the cluster's id as label.")
+    public static let droppedLogLines = MetricDefinition(
+        "martlet_dropped_log_lines_total", .counter,
+        "Log lines dropped because standard error was not read fast enough.")
     public static let processCPU = MetricDefinition(
         "process_cpu_seconds_total", .counter,
         "Processor time used, in seconds.")
@@ -23,6 +26,6 @@ extension Catalogue {
 
     static let processTable: [MetricDefinition] = [
         brokerState, clusterID, processCPU, processResidentMemory, processOpenFiles,
-        processOpenFilesMax, processStartTime,
+        processOpenFilesMax, processStartTime, droppedLogLines,
     ]
 }

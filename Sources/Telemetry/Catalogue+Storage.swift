@@ -12,6 +12,10 @@ extension Catalogue {
     public static let fullDirectories = MetricDefinition(
         "martlet_full_log_directories", .gauge,
         "Log directories that take no appends because their disk is full.")
+    public static let stalledDirectories = MetricDefinition(
+        "martlet_stalled_log_directories", .gauge,
+        "Log directories, including the metadata log's, with a sync that exceeds log.flush.stall.ms."
+    )
     public static let maxDirtyPercent = MetricDefinition(
         "kafka_log_logcleanermanager_max_dirty_percent", .maximum,
         "Share of the dirtiest log that was never compacted.")
@@ -60,7 +64,7 @@ extension Catalogue {
         "Segments that hold other batches than the leader's, each with its right checksum.")
 
     static let storageTable: [MetricDefinition] = [
-        logSize, flushes, flushedFiles, fullDirectories, offlineDirectories,
+        logSize, flushes, flushedFiles, fullDirectories, stalledDirectories, offlineDirectories,
         remainingLogs, remainingSegments,
         maxDirtyPercent, uncleanablePartitions, maxCompactionDelay, cleanerRecopyPercent,
         maxCleanTime, cleanings, cleanerBytes,

@@ -1,8 +1,8 @@
-internal import Model
+public import Model
 
 extension Timestamp {
     /// `2026-11-21T09:00:00.123Z`.
-    var iso8601: String {
+    public var iso8601: String {
         let day: Int64 = 86_400_000
         let days = rawValue >= 0 ? rawValue / day : (rawValue - day + 1) / day
         let inDay = rawValue - days * day

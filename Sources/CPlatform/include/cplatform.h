@@ -149,6 +149,12 @@ int64_t martlet_open_descriptor_count(void);
 void martlet_ignore_broken_pipes(void);
 /// Writes each arriving signal of these to a pipe, from which `martlet_next_signal` reads. Call once.
 int martlet_watch_signals(const int *signals, int count);
+/// Changes the process-wide count of log lines that are queued and not yet written.
+void martlet_add_pending_log_lines(int64_t change);
+/// Waits until no log line is pending, for at most `milliseconds`. Returns 1 if none is. Async-signal-safe.
+int martlet_await_log_lines(int milliseconds);
+/// Makes a trap or crash wait up to `milliseconds` for pending log lines before the process ends. Call once.
+void martlet_await_log_lines_on_crash(int milliseconds);
 /// Waits for the next watched signal and answers with its number.
 int martlet_next_signal(void);
 /// Starts a program with this process's descriptors 0 to 2 and environment, but with no signal blocked or
