@@ -1,6 +1,7 @@
 internal import Glibc
 internal import Platform
 internal import Ports
+internal import Synchronization
 
 /// Names to addresses, by the C library: hosts file, DNS, whatever the machine is set up for.
 final class Resolver: Sendable {
@@ -8,6 +9,29 @@ final class Resolver: Sendable {
     private static let threadsMax = 8
 
     private let pool = WorkerPool(name: "resolver", threadsMax: Resolver.threadsMax)
+
+    /// Callers that may wait for one lookup. Beyond it the oldest, which has usually given up, receives an error.
+    static let waitersMax = 1_000
+
+    typealias Outcome = Result<[SocketAddress], NetworkError>
+    private typealias Waiter = (port: UInt16, completion: @Sendable (Outcome) -> Void)
+
+    /// The callers of each lookup in flight, by the bytes of the host name.
+    private let waiters = Mutex<[[UInt8]: [Waiter]]>([:])
+    private let lookUp: @Sendable (_ host: String, _ port: UInt16) -> Outcome
+
+    /// - Parameter lookUp: Resolves a name and may block. The default calls `getaddrinfo`.
+    init(lookUp: @escaping @Sendable (String, UInt16) -> Outcome = Resolver.lookUpName) {
+        self.lookUp = lookUp
+    }
+
+    @Sendable static func lookUpName(_ host: String, _ port: UInt16) -> Outcome {
+        do throws(NetworkError) {
+            return .success(try addresses(of: host, port: port, .names, operation: "connect"))
+        } catch {
+            return .failure(error)
+        }
+    }
 
     enum Mode {
         /// Only addresses in digits: never waits.
@@ -53,18 +77,34 @@ final class Resolver: Sendable {
         return addresses
     }
 
-    /// Resolves a name on a thread of its own and answers there.
+    /// Resolves a name on a worker thread and calls `completion` there.
+    ///
+    /// Concurrent calls for one host share a lookup. Otherwise retries against a slow name server would queue up
+    /// faster than the threads complete them.
     func resolve(
-        _ host: String, port: UInt16,
-        _ answer: @escaping @Sendable (Result<[SocketAddress], NetworkError>) -> Void
+        _ host: String, port: UInt16, _ completion: @escaping @Sendable (Outcome) -> Void
     ) {
-        pool.run {
-            do throws(NetworkError) {
-                let found = try Resolver.addresses(
-                    of: host, port: port, .names, operation: "connect")
-                answer(.success(found))
-            } catch {
-                answer(.failure(error))
+        let key = Array(host.utf8)
+        let (isFirst, evicted) = waiters.withLock { waiters -> (Bool, Waiter?) in
+            waiters[key, default: []].append((port, completion))
+            let count = waiters[key]?.count ?? 0
+            return (count == 1, count > Self.waitersMax ? waiters[key]?.removeFirst() : nil)
+        }
+        evicted?.completion(
+            .failure(
+                NetworkError(
+                    .timedOut, operation: "connect", address: host,
+                    reason: "Too many connections wait for the name server")))
+        guard isFirst else { return }
+        pool.run { [self] in
+            let outcome = lookUp(host, port)
+            for waiter in waiters.withLock({ $0.removeValue(forKey: key) }) ?? [] {
+                waiter.completion(
+                    outcome.map { found in
+                        var addresses = found
+                        for index in addresses.indices { addresses[index].port = waiter.port }
+                        return addresses
+                    })
             }
         }
     }

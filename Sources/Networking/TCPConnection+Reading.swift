@@ -20,6 +20,19 @@ extension TCPConnection {
 
     func setFrameLimit(_ limit: Int) { reader.setLimit(limit) }
 
+    func lastReceiveTime() -> Instant? {
+        guard isOpen, let raw = socket?.raw else { return lastRead }
+        // Bytes may wait in the socket: below the low-water mark, or because this process was not scheduled.
+        var byte: UInt8 = 0
+        // SAFETY: the kernel writes at most one byte into `byte`.
+        guard unsafe recv(raw, &byte, 1, Int32(MSG_PEEK | MSG_DONTWAIT)) > 0 else {
+            return lastRead
+        }
+        isReadable = true
+        readAgain()
+        return network.loop.now
+    }
+
     /// Reads later, not inside the handler that asks for it.
     func readAgain() {
         guard isReadable, !isReadingAgain else { return }
@@ -104,6 +117,7 @@ extension TCPConnection {
     /// Takes in bytes that lie where the reader wanted them.
     private func take(_ count: Int) {
         noteActivity()
+        lastRead = network.loop.now
         do throws(FrameReader.InvalidLength) {
             try reader.received(count, &network.arena, &network.frames)
             deliver()

@@ -75,6 +75,8 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     var hadToQueue = false
 
     private var lastActivity = Instant.zero
+    /// When a read last returned bytes.
+    var lastRead: Instant?
     private var idleTimer: TimerID?
     private var lingerTimer: TimerID?
 

@@ -95,6 +95,9 @@ public protocol Connection: AnyObject {
     var peerSubject: String? { get }
     /// Bytes given to `send` that the kernel has not taken yet.
     var unsentByteCount: Int { get }
+    /// Returns when bytes last arrived from the peer, including those of an incomplete frame, or nil if unknown.
+    /// May cost a system call, so callers use it only when a timeout expires.
+    func lastReceiveTime() -> Instant?
     /// Queues `pieces` in order; they leave with everything else of this turn in as few system calls as
     /// can be. With length-prefixed framing the caller includes the length. Ignored once closed.
     func send(_ pieces: [OutgoingPiece])
@@ -116,6 +119,8 @@ public protocol Connection: AnyObject {
 
 extension Connection {
     public var peerSubject: String? { nil }
+    /// By default a connection does not track partial frames.
+    public func lastReceiveTime() -> Instant? { nil }
     /// Where peers are known, the limit of the socket's options does.
     public func setFrameLimit(_ limit: Int) {}
 
