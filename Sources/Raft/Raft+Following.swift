@@ -40,7 +40,7 @@ extension Raft {
 
     private mutating func leaderAnswered(now: Instant) {
         discoverySince = nil
-        let deadline = now + configuration.fetchTimeout
+        let deadline = now + fetchTimeout
         changeFollower { follower in
             follower.fetchDeadline = deadline
             follower.hasFetched = true

@@ -37,7 +37,7 @@ extension Raft {
         return .addVoter(
             .init(
                 voter: key, endpoints: configuration.endpoints,
-                timeout: configuration.requestTimeout, waitsForCommit: false))
+                timeout: requestTimeout, waitsForCommit: false))
     }
 
     /// The leader answered UpdateRaftVoter.

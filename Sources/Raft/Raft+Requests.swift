@@ -97,7 +97,9 @@ extension Raft {
         _ response: Response, to id: RequestID, now: Instant, _ effects: inout [Effect]
     ) {
         defer { assertInvariants() }
-        guard let (peer, request) = links.ended(id) else { return }
+        guard let (peer, inFlight) = links.ended(id) else { return }
+        let request = inFlight.request
+        measure(inFlight, response, from: peer, now: now)
         links.heard(peer)
         if response.error != .none { links.rest(peer, until: now + configuration.retryBackoff) }
         learn(response.standing, now: now, &effects)
@@ -128,9 +130,9 @@ extension Raft {
         _ id: RequestID, now: Instant, _ effects: inout [Effect]
     ) {
         defer { assertInvariants() }
-        guard let (peer, request) = links.ended(id) else { return }
+        guard let (peer, inFlight) = links.ended(id) else { return }
         links.failed(peer, now: now, pause: configuration.retryBackoff)
-        voterRequestFailed(request, to: peer, now: now, &effects)
+        voterRequestFailed(inFlight.request, to: peer, now: now, &effects)
         settle(now: now, &effects)
     }
 

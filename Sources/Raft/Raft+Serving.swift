@@ -113,8 +113,7 @@ extension Raft {
         guard let voter = voters[replica.id], voter.matches(replica) else { return }
         let needed = voters.majority - (isVoter ? 1 : 0)
         let voters = self.voters
-        let timeout = checkQuorumTimeout
-        changeLeader { leader in
+        let hasQuorum = changeLeader { leader in
             // A static voter is known by its id alone: what it had on another disk is no promise of this one.
             leader.replicas.removeAll { voter.matches($0.key) && $0.key != replica }
             leader.untold.removeAll { $0 == replica.id }
@@ -122,7 +121,15 @@ extension Raft {
                 leader.recentFetchers.append(replica.id)
             }
             let heardFrom = leader.recentFetchers.count(where: { voters[$0] != nil })
-            guard heardFrom >= needed else { return }
+            return heardFrom >= needed
+        }
+        guard hasQuorum else { return }
+        if let last = changeLeader({ $0.lastQuorumContact }) {
+            backoff.fetchCompleted(delay: now - last - configuration.fetchMaxWait)
+        }
+        let timeout = checkQuorumTimeout
+        changeLeader { leader in
+            leader.lastQuorumContact = now
             leader.recentFetchers.removeAll(keepingCapacity: true)
             if leader.checkQuorumDeadline != .distantFuture {
                 leader.checkQuorumDeadline = now + timeout

@@ -38,7 +38,8 @@ extension Raft {
 
     /// A timer of its own for each state, so that split votes do not repeat.
     mutating func drawElectionDeadline(now: Instant) -> Instant {
-        now + random.jittered(configuration.electionTimeout)
+        let timeout = electionTimeout
+        return now + random.jittered(timeout)
     }
 
     /// Takes the new role. `newTerm` is the term it is taken in.
@@ -136,7 +137,7 @@ extension Raft {
         let voted = newTerm == term ? electionState.voted : nil
         let follower = Follower(
             leader: leader, address: address, voted: voted,
-            fetchDeadline: now + configuration.fetchTimeout,
+            fetchDeadline: now + fetchTimeout,
             voterRequestDue: now + configuration.fetchTimeout)
         enter(.follower(follower), in: newTerm, &effects)
     }
@@ -210,12 +211,13 @@ extension Raft {
 
     // MARK: Timers
 
-    var checkQuorumTimeout: Duration { configuration.fetchTimeout * 3 / 2 }
+    var checkQuorumTimeout: Duration { fetchTimeout * 3 / 2 }
     var beginInterval: Duration { configuration.fetchTimeout / 2 }
 
     /// The end of every event: what is due by time, then what can be sent.
     mutating func settle(now: Instant, _ effects: inout [Effect]) {
         runTimers(now: now, &effects)
+        countNewTerm(now: now)
         proposeVoters(now: now, &effects)
         sendWhatIsDue(now: now, &effects)
     }

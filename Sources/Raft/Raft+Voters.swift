@@ -23,11 +23,11 @@ extension Raft {
             effects.append(.reply(token, .change(refusal)))
             return
         }
-        let patience = add.timeout > .zero ? add.timeout : configuration.requestTimeout
+        let patience = add.timeout > .zero ? add.timeout : requestTimeout
         begin(
             .asking(add.voter, endpoints: add.endpoints), token: token,
             waitsForCommit: add.waitsForCommit,
-            deadline: now + min(patience, configuration.requestTimeout))
+            deadline: now + min(patience, requestTimeout))
         send(.features, to: peer, at: address, now: now, &effects)
     }
 
@@ -44,7 +44,7 @@ extension Raft {
         let record = VotersRecord(voters: voters.removing(remove.voter), kraftVersion: nil)
         begin(
             .proposed(record), token: token, waitsForCommit: true,
-            deadline: now + configuration.requestTimeout)
+            deadline: now + requestTimeout)
     }
 
     mutating func updateRequested(
@@ -68,7 +68,7 @@ extension Raft {
             }
             return begin(
                 .proposed(VotersRecord(voters: updated, kraftVersion: nil)), token: token,
-                waitsForCommit: false, deadline: now + configuration.requestTimeout)
+                waitsForCommit: false, deadline: now + requestTimeout)
         }
         effects.append(.reply(token, .change(.init(standing: standing))))
     }

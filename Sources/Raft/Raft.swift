@@ -36,6 +36,9 @@ public struct Raft: Sendable {
     /// Who led last, as far as this replica was told.
     var lastLeader: LastLeader?
     var links = Links()
+    var backoff = TimeoutBackoff()
+    /// The latest term that `backoff` has counted.
+    var countedTerm: Term
     var isShuttingDown = false
     /// Something that was durable here is lost, and not all of it is known to be here again.
     var hasForgotten: Bool
@@ -71,6 +74,7 @@ public struct Raft: Sendable {
         discoveryNotBefore = now
         let lastTerm = Term(log.lastEpoch.rawValue)
         term = max(stored.term, lastTerm)
+        countedTerm = max(stored.term, lastTerm)
         role = .unattached(Unattached(electionDeadline: now))
         lastLeader = stored.leader.map { LastLeader(id: $0, term: stored.term) }
         told = LeaderAndTerm(leader: nil, term: .zero)

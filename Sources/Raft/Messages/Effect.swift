@@ -27,7 +27,7 @@ extension Raft {
         /// Write `quorum-state` and wait until it is durable: nothing after it may happen before (Raft §5).
         case persist(ElectionState)
         case send(RequestID, to: Peer, at: QuorumAddress, Request)
-        /// The answer is no longer waited for: close that connection.
+        /// The request timed out: close its connection, unless the connection is still being set up.
         case cancel(RequestID, to: Peer)
         case reply(RequestToken, Response)
         /// Read batches in `range` (no more bytes than told, at least one batch) into the answer and send it.

@@ -6,7 +6,11 @@ struct Links: Equatable, Sendable {
     struct InFlight: Equatable, Sendable {
         let id: Raft.RequestID
         let request: Raft.Request
-        let deadline: Instant
+        var sentAt: Instant
+        let timeout: Duration
+        var deadline: Instant
+        /// True once the driver has reported that the request left on an established connection.
+        var isTransmitted = false
     }
 
     private enum State: Equatable, Sendable {
@@ -20,7 +24,12 @@ struct Links: Equatable, Sendable {
         var state: State
         /// Requests that did not reach it, since it was last heard.
         var failures = 0
+        /// Transmitted requests that timed out since the last timely response. Each doubles the next timeout.
+        var timeouts = 0
     }
+
+    /// The limit for a doubled request timeout.
+    static let timeoutMax = Duration.seconds(60)
 
     /// The longest pause is so many times the first.
     static let pauseGrowthMax = 8
@@ -47,23 +56,50 @@ struct Links: Equatable, Sendable {
         return inFlight
     }
 
-    mutating func sent(_ request: Raft.Request, to peer: Raft.Peer, deadline: Instant)
+    mutating func sent(_ request: Raft.Request, to peer: Raft.Peer, now: Instant, timeout: Duration)
         -> Raft.RequestID
     {
         let id = Raft.RequestID(rawValue: nextID)
         nextID += 1
-        set(peer, .waiting(InFlight(id: id, request: request, deadline: deadline)))
+        let timeouts = links.first { $0.peer == peer }?.timeouts ?? 0
+        let timeout = timeout.doubled(timeouts, upTo: max(timeout, Self.timeoutMax))
+        let inFlight = InFlight(
+            id: id, request: request, sentAt: now, timeout: timeout, deadline: now + timeout)
+        set(peer, .waiting(inFlight))
         return id
     }
 
+    /// Restarts the timeout of the request in flight to `peer` from `instant`.
+    mutating func progressed(_ peer: Raft.Peer, at instant: Instant) {
+        guard var inFlight = inFlight(to: peer) else { return }
+        inFlight.isTransmitted = true
+        inFlight.deadline = max(inFlight.deadline, instant + inFlight.timeout)
+        set(peer, .waiting(inFlight))
+    }
+
+    /// Excludes `duration` from the age of all requests in flight.
+    mutating func postpone(by duration: Duration) {
+        for index in links.indices {
+            guard case .waiting(var inFlight) = links[index].state else { continue }
+            inFlight.sentAt = inFlight.sentAt + duration
+            inFlight.deadline = inFlight.deadline + duration
+            links[index].state = .waiting(inFlight)
+        }
+    }
+
+    /// Resets the request timeout for `peer`.
+    mutating func respondedInTime(_ peer: Raft.Peer) {
+        for index in links.indices where links[index].peer == peer { links[index].timeouts = 0 }
+    }
+
     /// Takes the request with this id off its link; nil if it is waited for no more.
-    mutating func ended(_ id: Raft.RequestID) -> (peer: Raft.Peer, request: Raft.Request)? {
+    mutating func ended(_ id: Raft.RequestID) -> (peer: Raft.Peer, inFlight: InFlight)? {
         for index in links.indices {
             guard case .waiting(let inFlight) = links[index].state, inFlight.id == id else {
                 continue
             }
             links[index].state = .idle
-            return (links[index].peer, inFlight.request)
+            return (links[index].peer, inFlight)
         }
         return nil
     }
@@ -95,6 +131,7 @@ struct Links: Equatable, Sendable {
                 continue
             }
             overdue.append((links[index].peer, inFlight))
+            if inFlight.isTransmitted { links[index].timeouts += 1 }
             links[index].state = .idle
         }
         return overdue

@@ -15,6 +15,8 @@ struct Leader: Equatable, Sendable {
     var recentFetchers: [BrokerID] = []
     /// Without a majority fetching until then, it resigns. `.distantFuture` for the only voter.
     var checkQuorumDeadline: Instant
+    /// When a majority of the voters had last fetched.
+    var lastQuorumContact: Instant?
     var beginDeadline: Instant
     /// Voters that are to be told of this leadership.
     var untold: [BrokerID]

@@ -1,0 +1,83 @@
+public import Model
+
+/// The timeouts in effect, and the measurements that extend them (`TimeoutBackoff`).
+///
+/// Timeouts only ever become longer than configured. Broker leases rely on that: a follower never campaigns sooner
+/// than the configured fetch timeout allows.
+extension Raft {
+    /// The time currently added to the configured timeouts. Zero in a healthy quorum.
+    public var timeoutExtension: Duration { backoff.timeoutExtension }
+
+    var electionTimeout: Duration { configuration.electionTimeout + timeoutExtension }
+    var fetchTimeout: Duration { configuration.fetchTimeout + timeoutExtension }
+    var requestTimeout: Duration { configuration.requestTimeout + timeoutExtension }
+
+    /// Records how long a sync of the log took.
+    public mutating func logSyncTook(_ duration: Duration) { backoff.syncCompleted(in: duration) }
+
+    /// Records how long a `.persist` effect took. The replica neither sent nor received during that time, so its
+    /// deadlines move by as much. Unlike an event, this call is allowed while effects are pending.
+    public mutating func persistTook(_ duration: Duration) {
+        // The file and its directory are synced one after the other.
+        backoff.syncCompleted(in: duration / 2)
+        guard duration > TimeoutBackoff.toleratedLatency else { return }
+        links.postpone(by: duration)
+        switch role {
+        case .unattached(var state):
+            state.electionDeadline = state.electionDeadline + duration
+            role = .unattached(state)
+        case .prospective(var state):
+            state.electionDeadline = state.electionDeadline + duration
+            role = .prospective(state)
+        case .candidate(var state):
+            state.electionDeadline = state.electionDeadline + duration
+            role = .candidate(state)
+        case .follower: changeFollower { $0.fetchDeadline = $0.fetchDeadline + duration }
+        case .leader(let state):
+            guard state.checkQuorumDeadline != .distantFuture else { return }
+            changeLeader { $0.checkQuorumDeadline = $0.checkQuorumDeadline + duration }
+        case .resigned: break
+        }
+    }
+
+    /// Reports the state of the request in flight to `peer`. The driver calls this before `deadlineReached`, so that
+    /// neither connection setup nor the transfer of a large response counts as silence.
+    ///
+    /// - Parameters:
+    ///   - expectedAt: One round trip after the request was written to an established connection.
+    ///   - receivedAt: When bytes of the response last arrived, or nil if none have.
+    public mutating func requestProgressed(to peer: Peer, expectedAt: Instant, receivedAt: Instant?)
+    {
+        links.progressed(peer, at: receivedAt ?? expectedAt)
+        guard let receivedAt, case .follower(let state) = role, peer == .replica(state.leader)
+        else { return }
+        let deadline = receivedAt + fetchTimeout
+        changeFollower { $0.fetchDeadline = max($0.fetchDeadline, deadline) }
+    }
+
+    /// Updates the backoff with the latency of a response.
+    mutating func measure(
+        _ inFlight: Links.InFlight, _ response: Response, from peer: Peer, now: Instant
+    ) {
+        let latency = now - inFlight.sentAt
+        if latency <= timeout(of: inFlight.request) { links.respondedInTime(peer) }
+        switch inFlight.request {
+        case .vote:
+            // A round may need three round trips: a request still in flight, the pre-vote and the vote.
+            guard latency * 3 > electionTimeout else { return }
+            backoff.roundFailed(now: now, step: configuration.electionTimeout)
+        case .fetch(let fetch):
+            if response.error == .none { backoff.fetchCompleted(delay: latency - fetch.maxWait) }
+        case .fetchSnapshot:
+            if response.error == .none { backoff.fetchCompleted(delay: latency) }
+        case .beginEpoch, .endEpoch, .addVoter, .removeVoter, .updateVoter, .features: break
+        }
+    }
+
+    /// Counts a new term as a failed round. A term that lasts resets the count.
+    mutating func countNewTerm(now: Instant) {
+        guard term > countedTerm else { return }
+        countedTerm = term
+        backoff.roundFailed(now: now, step: configuration.electionTimeout)
+    }
+}

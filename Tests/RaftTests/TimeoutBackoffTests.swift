@@ -1,0 +1,61 @@
+import Model
+import TestSupport
+import Testing
+
+@testable import Raft
+
+@Suite("TimeoutBackoff")
+struct TimeoutBackoffTests {
+    private static let step = Duration.milliseconds(300)
+
+    /// Returns the extension in milliseconds after each of `count` failed rounds.
+    private func fail(_ backoff: inout TimeoutBackoff, count: Int, every gap: Duration) -> [Int64] {
+        (0..<count).map { round in
+            backoff.roundFailed(now: .zero + gap * round, step: Self.step)
+            return backoff.timeoutExtension.inMilliseconds
+        }
+    }
+
+    @Test func `doubles the timeout extension from the third failed round up to a limit`() {
+        var backoff = TimeoutBackoff()
+        #expect(
+            fail(&backoff, count: 11, every: .seconds(20))
+                == [0, 0, 300, 600, 1_200, 2_400, 4_800, 9_600, 19_200, 30_000, 30_000])
+    }
+
+    @Test func `keeps the timeout extension short after a quick series of terms`() {
+        var backoff = TimeoutBackoff()
+        #expect(fail(&backoff, count: 11, every: .milliseconds(100)).last == 500)
+    }
+
+    @Test func `ends the backoff after a window of prompt fetches`() {
+        var backoff = TimeoutBackoff()
+        _ = fail(&backoff, count: 6, every: .seconds(20))
+        for _ in 0..<7 { backoff.fetchCompleted(delay: .zero) }
+        #expect(backoff.timeoutExtension > .zero)
+        backoff.fetchCompleted(delay: .zero)
+        #expect(backoff.timeoutExtension == .zero)
+    }
+
+    @Test func `ignores one slow sync and extends the timeouts after two`() {
+        var backoff = TimeoutBackoff()
+        backoff.syncCompleted(in: .seconds(8))
+        #expect(backoff.timeoutExtension == .zero)
+        backoff.syncCompleted(in: .milliseconds(550))
+        #expect(backoff.timeoutExtension == .seconds(2))
+        for _ in 0..<7 { backoff.syncCompleted(in: .milliseconds(1)) }
+        #expect(backoff.timeoutExtension == .zero)
+    }
+
+    @Test(arguments: [false, true])
+    func `doubles a request timeout only if the request was transmitted`(isTransmitted: Bool) {
+        var links = Links()
+        let peer = Raft.Peer.replica(BrokerID(2))
+        _ = links.sent(.features, to: peer, now: .zero, timeout: .seconds(1))
+        if isTransmitted { links.progressed(peer, at: .zero) }
+        let now = Instant.zero + .seconds(1)
+        #expect(links.takeOverdue(now: now).count == 1)
+        _ = links.sent(.features, to: peer, now: now, timeout: .seconds(1))
+        #expect(links.nextDeadline(after: now) - now == .seconds(isTransmitted ? 2 : 1))
+    }
+}
