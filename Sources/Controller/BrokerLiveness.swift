@@ -24,7 +24,31 @@ struct BrokerLiveness: Sendable {
         var fenceOffset: Offset
         /// Set while in controlled shutdown: every active broker must have replayed this before it may stop.
         var shutdownOffset: Offset?
+        /// Heartbeat responses that wait for a commit. The broker sends no further heartbeat before the response.
+        var delayedResponses = 0
+        /// When the broker last had a reason to send its next heartbeat.
+        var silentSince: Instant?
+        /// The recent peak of the gaps between heartbeats, if the configured session is too short for it; else zero.
+        var slowGap = Duration.zero
+
+        /// The session in effect: twice the recent gap for a broker that is slow but alive.
+        var effectiveSession: Duration {
+            max(session, min(slowGap * 2, BrokerLiveness.sessionMax))
+        }
+
+        /// True if the broker is fenced when `deadline` passes.
+        var canExpire: Bool { !isFenced && (delayedResponses == 0 || isConnectionLost) }
+
+        /// Only a gap that exceeded the session starts the extension. Each prompt heartbeat shrinks it by a quarter.
+        mutating func recordGap(_ gap: Duration) {
+            guard gap >= session || slowGap > .zero else { return }
+            let peak = max(min(gap, BrokerLiveness.sessionMax), slowGap * 3 / 4)
+            slowGap = peak * 2 > session ? peak : .zero
+        }
     }
+
+    /// The limit for an extended session and an extended activation grace period.
+    static let sessionMax = Duration.seconds(30)
 
     private var contacts: [BrokerID: Contact] = [:]
 
@@ -52,11 +76,35 @@ struct BrokerLiveness: Sendable {
 
     mutating func heard(_ broker: BrokerID, at now: Instant, metadataOffset: Offset) {
         guard var contact = contacts[broker] else { return }
+        if let since = contact.silentSince, contact.delayedResponses == 0 {
+            contact.recordGap(now - since)
+        }
         contact.lastHeard = now
+        contact.silentSince = now
         contact.isConnectionLost = false
-        contact.deadline = now + contact.session
+        contact.deadline = now + contact.effectiveSession
         contact.metadataOffset = max(contact.metadataOffset, metadataOffset)
         contacts[broker] = contact
+    }
+
+    mutating func responseDelayed(to broker: BrokerID) { contacts[broker]?.delayedResponses += 1 }
+
+    /// Restarts the session, because the broker could not send a heartbeat before it had the response.
+    mutating func delayedResponseSent(to broker: BrokerID, at now: Instant) {
+        guard var contact = contacts[broker], contact.delayedResponses > 0 else { return }
+        contact.delayedResponses -= 1
+        if !contact.isConnectionLost {
+            contact.silentSince = now
+            contact.deadline = max(contact.deadline, now + contact.effectiveSession)
+        }
+        contacts[broker] = contact
+    }
+
+    /// Assumes for all brokers that heartbeats are `gap` apart, until their heartbeats show otherwise.
+    mutating func expectGap(_ gap: Duration) {
+        for (broker, contact) in contacts where gap * 2 > contact.session {
+            contacts[broker]?.slowGap = min(gap, Self.sessionMax)
+        }
     }
 
     /// The connection of its last heartbeat broke without goodbye: it must soon speak on another.
@@ -87,12 +135,12 @@ struct BrokerLiveness: Sendable {
 
     /// When the next unfenced broker has been silent for too long.
     var nextDeadline: Instant? {
-        contacts.values.filter { !$0.isFenced }.map(\.deadline).min()
+        contacts.values.filter(\.canExpire).map(\.deadline).min()
     }
 
     /// The unfenced broker that has been silent for too long the longest.
     func expired(at now: Instant) -> BrokerID? {
-        contacts.filter { !$0.value.isFenced && $0.value.deadline <= now }
+        contacts.filter { $0.value.canExpire && $0.value.deadline <= now }
             .min { ($0.value.deadline, $0.key) < ($1.value.deadline, $1.key) }?.key
     }
 

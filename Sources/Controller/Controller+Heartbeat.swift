@@ -107,6 +107,26 @@ extension Controller {
         active?.liveness.giveTime(until: resignation + settings.brokerLease)
     }
 
+    /// Suspends the broker's session while the response to its heartbeat waits for a commit. A slow quorum must not
+    /// count as silence of the broker. Each call needs a call of `delayedHeartbeatResponseSent`.
+    public mutating func heartbeatResponseDelayed(to broker: BrokerID) {
+        active?.liveness.responseDelayed(to: broker)
+    }
+
+    /// Resumes the session that `heartbeatResponseDelayed` suspended.
+    public mutating func delayedHeartbeatResponseSent(to broker: BrokerID, now: Instant) {
+        active?.liveness.delayedResponseSent(to: broker, at: now)
+    }
+
+    /// Extends the activation grace period on a slow network. The first commit of a term takes two round trips, and a
+    /// broker needs up to three times as long to connect, authenticate and send a heartbeat.
+    ///
+    /// - Parameter duration: The time from the election of this controller to its first commit.
+    public mutating func activationTook(_ duration: Duration, now: Instant) {
+        active?.liveness.giveTime(until: now + min(duration * 3, BrokerLiveness.sessionMax))
+        active?.liveness.expectGap(duration)
+    }
+
     private func isCaughtUp(_ broker: BrokerRegistration, _ beat: BrokerHeartbeat) -> Bool {
         beat.metadataOffset.rawValue >= broker.epoch.rawValue
     }
