@@ -30,7 +30,7 @@ public final class LinuxFlusher: Flusher {
         start(turn { $0.add(work: work) })
     }
 
-    public var busySince: Instant? { queue.withLock { $0.busySince } }
+    public var busySince: Instant? { queue.withLock { $0.blockedSince } }
 
     /// Changes the queue, and answers with the turn that may begin by that.
     private func turn(after change: (inout FlushQueue) -> Void) -> FlushQueue.Turn? {

@@ -178,7 +178,8 @@ public protocol Flusher: AnyObject, Sendable {
     /// asked for before it.
     func perform(_ work: @escaping @Sendable () -> Void)
 
-    /// When the oldest sync that runs began, nil if none does. From any thread.
+    /// When the oldest running sync began, or the work that queued syncs wait for. Nil if no sync is pending. From any
+    /// thread.
     var busySince: Instant? { get }
 }
 

@@ -25,6 +25,7 @@ public struct FlushQueue: Sendable {
         fileprivate let count: Int
         /// Nil once the requests are served.
         fileprivate var syncingSince: Instant?
+        fileprivate let began: Instant
     }
 
     private var requests: [Request] = []
@@ -38,6 +39,11 @@ public struct FlushQueue: Sendable {
 
     /// When the oldest sync that runs began.
     public var busySince: Instant? { running.first?.syncingSince }
+
+    /// When the turn began that pending syncs depend on: a running sync, or other work with syncs queued behind it.
+    public var blockedSince: Instant? {
+        busySince ?? (requests.isEmpty ? nil : running.first?.began)
+    }
 
     /// Whether anything has not begun.
     public var isWaiting: Bool { !requests.isEmpty || !work.isEmpty }
@@ -59,7 +65,7 @@ public struct FlushQueue: Sendable {
         turnCount += 1
         let turn = Turn(
             number: turnCount, requests: requests, work: work.isEmpty ? nil : work.removeFirst(),
-            count: requestedCount, syncingSince: requests.isEmpty ? nil : now)
+            count: requestedCount, syncingSince: requests.isEmpty ? nil : now, began: now)
         requests = []
         requestedCount = 0
         running.append(turn)

@@ -7,10 +7,17 @@ public struct World: Sendable {
     public let dataLoops: [any Loop]
     /// The loop that owns Raft and the controller.
     public let metadataLoop: any Loop
+    /// The loop that serves the controller listeners, so that heartbeats and Raft requests never wait behind a busy
+    /// data loop. If nil, the data loops serve them.
+    public let controllerListenerLoop: (any Loop)?
+    /// The loop that serves health probes and metrics, so that they respond while a disk blocks a data loop. If nil,
+    /// the first data loop serves them.
+    public let httpLoop: (any Loop)?
 
     public init(
         fileSystem: any FileSystem, transport: any Transport, entropy: any Entropy,
-        dataLoops: [any Loop], metadataLoop: any Loop
+        dataLoops: [any Loop], metadataLoop: any Loop,
+        controllerListenerLoop: (any Loop)? = nil, httpLoop: (any Loop)? = nil
     ) {
         precondition(!dataLoops.isEmpty, "a node needs a loop for its data")
         self.fileSystem = fileSystem
@@ -18,5 +25,7 @@ public struct World: Sendable {
         self.entropy = entropy
         self.dataLoops = dataLoops
         self.metadataLoop = metadataLoop
+        self.controllerListenerLoop = controllerListenerLoop
+        self.httpLoop = httpLoop
     }
 }

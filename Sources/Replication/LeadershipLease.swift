@@ -61,6 +61,13 @@ public struct LeadershipLease: Hashable, Sendable {
     private var brokenAt: Instant?
     /// When the lease ends.
     public private(set) var expiry = Instant.zero
+    /// Until when the next heartbeat response is expected, judging by the latency of the previous ones. On a slow
+    /// quorum or link each lease has expired before its response arrives, although the broker is not fenced.
+    public private(set) var renewalDeadline = Instant.zero
+    /// The recent peak of the heartbeat latency.
+    private var latency = Duration.zero
+    /// The limit for the wait that `renewalDeadline` allows.
+    public static let renewalWaitMax = Duration.seconds(30)
 
     public init(_ terms: Terms) { self.terms = terms }
 
@@ -69,6 +76,12 @@ public struct LeadershipLease: Hashable, Sendable {
         brokenAt = nil
         granted = max(granted, sentAt + terms.leaseMax)
         expiry = granted
+    }
+
+    /// Records the latency of a successful heartbeat. Only `renewalDeadline` depends on it.
+    public mutating func heartbeatTook(_ duration: Duration, now: Instant) {
+        latency = max(min(duration, Self.renewalWaitMax), latency / 2)
+        renewalDeadline = now + min(latency * 3, Self.renewalWaitMax)
     }
 
     /// The connection of heartbeats ended.
@@ -95,6 +108,7 @@ public struct LeadershipLease: Hashable, Sendable {
     public mutating func lost() {
         granted = .zero
         expiry = .zero
+        renewalDeadline = .zero
     }
 
     /// Whether this broker's word is worth something.

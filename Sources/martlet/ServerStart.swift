@@ -27,15 +27,35 @@ enum ServerStart {
         }
         Signals.ignoreBrokenPipes()
         HostProcess.keepFreedMemory()
+        let metrics = Metrics()
+        let writer: LogWriter
         do {
-            try HostProcess.raiseDescriptorLimit()
-            return try serve(configuration)
-        } catch let error as StartError {
-            complain(error.description)
+            writer = try makeLogWriter(metrics)
         } catch {
             complain("cannot start: \(error)")
+            return 1
+        }
+        LogWriter.flushOnCrash()
+        defer { LogWriter.flush() }
+        do {
+            try HostProcess.raiseDescriptorLimit()
+            return try serve(configuration, writer, metrics)
+        } catch let error as StartError {
+            writer.write(error.description)
+        } catch {
+            writer.write("cannot start: \(error)")
         }
         return 1
+    }
+
+    private static func makeLogWriter(_ metrics: Metrics) throws(Errno) -> LogWriter {
+        let dropped = metrics.counter(Catalogue.droppedLogLines)
+        return try LogWriter(
+            lineDropped: { dropped.add() },
+            gapLine: { count in
+                "\(SystemClock.wall().iso8601) WARN logLinesDropped count=\(count) "
+                    + "cause=\"standard error was not read fast enough\""
+            })
     }
 
     private static func properties(_ words: [String]) -> Properties? {
@@ -63,10 +83,12 @@ enum ServerStart {
         }
     }
 
-    private static func serve(_ configuration: NodeConfiguration) throws -> Int32 {
+    private static func serve(
+        _ configuration: NodeConfiguration, _ writer: LogWriter, _ metrics: Metrics
+    ) throws -> Int32 {
         let startTime = Double(SystemClock.wall().rawValue) / 1000
         let logging = Logging(
-            clock: { SystemClock.wall() }, sink: { HostProcess.writeError($0 + "\n") })
+            clock: { SystemClock.wall() }, sink: { writer.write($0) })
         let log = logging.log("network")
         let transport = LinuxTransport { trouble in
             log.write(.warn, "networkTrouble", peer: "listener", ["cause": "\(trouble)"])
@@ -76,22 +98,27 @@ enum ServerStart {
         for index in 0..<max(2, HostProcess.processorCount) {
             dataLoops.append(try EpollLoop(name: "data-\(index)", isInTeam: true))
         }
+        let controllerLoop = try configuration.isController ? EpollLoop(name: "controller") : nil
+        let httpLoop = try configuration.httpListener != nil ? EpollLoop(name: "http") : nil
         let world = World(
             fileSystem: LinuxFileSystem(), transport: transport, entropy: LinuxEntropy(),
-            dataLoops: dataLoops, metadataLoop: metadataLoop)
+            dataLoops: dataLoops, metadataLoop: metadataLoop,
+            controllerListenerLoop: controllerLoop, httpLoop: httpLoop)
         let end: @Sendable (Int32) -> Void = { code in
             Self.status.withLock { if $0 == nil { $0 = code } }
             metadataLoop.stop()
         }
         let server = try BrokerServer.start(
-            configuration, world: world, logging: logging, metrics: Metrics(),
+            configuration, world: world, logging: logging, metrics: metrics,
             facts: { facts(since: startTime) }, serving: {},
             failed: { cause in
-                complain(cause)
+                writer.write(cause)
                 end(1)
             })
         try Signals.watch([.terminate, .interrupt, .hangUp]) { _ in server.stop { end(0) } }
         for loop in dataLoops + [metadataLoop] { try loop.start() }
+        try controllerLoop?.start()
+        try httpLoop?.start()
         metadataLoop.join()
         return Self.status.withLock { $0 ?? 1 }
     }

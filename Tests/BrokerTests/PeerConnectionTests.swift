@@ -114,6 +114,35 @@ struct PeerConnectionTests {
         #expect(server.asked.filter { $0 == "ApiVersions v4" }.count == 2)
     }
 
+    /// Makes the server respond to each request after a delay.
+    private func delayResponses(by delay: Duration) {
+        network.servers[9092] = { [server, loop] frame, reply in
+            _ = loop.arm(at: loop.now + delay) { server.answer(frame, reply) }
+        }
+    }
+
+    @Test func `reaches a peer whose handshake and responses exceed the request timeout`() {
+        delayResponses(by: .seconds(3))
+        var outcomes: [Bool] = []
+        while outcomes.count < 10, outcomes.last != true {
+            let count = outcomes.count
+            connection.send(AllocateProducerIdsRequest(), versions: 0...0, timeout: .seconds(1)) {
+                if case .success = $0 { outcomes.append(true) } else { outcomes.append(false) }
+            }
+            loop.run(.seconds(60)) { outcomes.count > count }
+        }
+        #expect(outcomes.first == false)
+        #expect(outcomes.last == true)
+    }
+
+    @Test func `replaces a connection attempt whose handshake was lost`() {
+        network.servers[9092] = { _, _ in }
+        #expect(ask(AllocateProducerIdsRequest(), 0...0) == .timedOut)
+        delayResponses(by: .zero)
+        loop.run(.seconds(4))
+        #expect(connection.isOpen)
+    }
+
     @Test func `ends if the answer to the question cannot be read`() {
         network.servers[9092] = { frame, reply in
             var writer = ByteWriter()

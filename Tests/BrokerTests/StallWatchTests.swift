@@ -29,6 +29,18 @@ struct StallWatchTests {
         #expect(seen == [false, false, false, false, true])
     }
 
+    @Test func `reports only the first of several equally slow syncs as a stall`() {
+        let seen = verdicts((Int64(0)..<80).map { ($0 / 8 * 8, $0) })
+        #expect(seen[..<8].contains(true))
+        #expect(!seen[8...].contains(true))
+    }
+
+    @Test func `returns to the configured stall limit after a minute of fast syncs`() {
+        let first: [(busySince: Int64?, now: Int64)] = (Int64(0)..<8).map { (0, $0) }
+        let second: [(busySince: Int64?, now: Int64)] = (Int64(70)...76).map { (70, $0) }
+        #expect(verdicts(first + [(nil, 8)] + second).last == true)
+    }
+
     @Test func `begins anew with each sync`() {
         #expect(!verdicts((Int64(1)...40).map { ($0 / 5 * 5, $0) }).contains(true))
     }

@@ -83,4 +83,13 @@ final class FlushQueueTests {
         queue.workBegins()
         #expect(queue.busySince == nil)
     }
+
+    @Test func `reports other work as blocking only while a sync waits behind it`() {
+        queue.add {}
+        #expect(begin(at: 30) != nil)
+        queue.workBegins()
+        #expect(queue.blockedSince == nil)
+        ask(0..<1)
+        #expect(queue.blockedSince == Instant(nanoseconds: 30))
+    }
 }

@@ -31,6 +31,11 @@ final class ControllerDriver {
     private var term: Term?
     /// The log took nothing the last time: its disk is full.
     private var isUnwritable = false
+    /// When this node became the quorum's leader, until the controller is active.
+    private var electedAt: Instant?
+    /// Set if periodic no-op records are too rare to reveal that this controller was deposed. The quorum's own check
+    /// cannot replace them, because its timeout backs off (decision 0077).
+    var confirmsLeadershipOnDemand = false
     private var parked = ParkedAnswers()
     private var deadlineTimer: (id: TimerID, at: Instant)?
     private var parkedTimer: (id: TimerID, at: Instant)?
@@ -83,6 +88,7 @@ extension ControllerDriver {
     /// The quorum has another leader or term.
     func leadershipChanged(to leader: BrokerID?, in term: Term) {
         metrics.leadershipChanged(to: leader)
+        electedAt = leader == controller.settings.nodeID ? loop.now : nil
         guard controller.isActive, term != self.term || leader != controller.settings.nodeID else {
             return
         }
@@ -105,6 +111,8 @@ extension ControllerDriver {
             resign(because: "the first records could not be written")
             return
         }
+        if let electedAt { controller.activationTook(loop.now - electedAt, now: loop.now) }
+        electedAt = nil
         switch predecessor {
         case .steppedDown(let instant): controller.predecessorResigned(at: instant)
         case .lost(let leader):
@@ -202,6 +210,33 @@ extension ControllerDriver {
         } catch {
             completion(.failure(error))
         }
+    }
+
+    /// Handles a broker heartbeat. The broker's session is suspended while the response waits for a commit.
+    func heartbeat(
+        _ beat: BrokerHeartbeat,
+        completion: @escaping (Result<BrokerHeartbeatReply, ControllerError>) -> Void
+    ) {
+        let needsNoOp =
+            confirmsLeadershipOnDemand && controller.lastPendingOffset == nil
+            && records?.isFollowed != true
+        var isComplete = false
+        var isDelayed = false
+        decide { controller, now throws(ControllerError) in
+            let result = try controller.heartbeat(beat, now: now)
+            guard needsNoOp, result.records.isEmpty else { return result }
+            return ControllerResult([.noOp(NoOpRecord())], result.response)
+        } completion: { [weak self] outcome in
+            isComplete = true
+            if isDelayed, let self {
+                self.controller.delayedHeartbeatResponseSent(to: beat.broker, now: self.loop.now)
+                self.scheduleDeadline()
+            }
+            completion(outcome)
+        }
+        guard !isComplete else { return }
+        isDelayed = true
+        controller.heartbeatResponseDelayed(to: beat.broker)
     }
 
     /// The offset at which the next decision's first record will stand.

@@ -7,8 +7,12 @@ final class CommitQueue {
     /// Requests that may wait at once, in one partition; more are sent away.
     static let waitingMax = 100_000
 
+    /// The limit for an extended write timeout.
+    static let timeoutMax = Duration.seconds(30)
+
     private struct Entry {
         let required: Offset
+        let since: Instant
         let deadline: Instant
         let done: (ErrorCode) -> Void
     }
@@ -23,6 +27,11 @@ final class CommitQueue {
     private var lastWrite = Offset.zero
     private var isDrainArmed = false
     private var timer: TimerID?
+    /// The oldest write that timed out and is not committed yet.
+    private var overdue: (required: Offset, since: Instant)?
+    /// The latency of the latest commit, if it exceeded half of the configured timeout after a write had timed out.
+    /// Writes then get twice as long, so that slow replicas do not fail every retry.
+    private var slowLatency = Duration.zero
 
     init(_ log: CoordinatorLog, on loop: any Loop, patience: Duration) {
         self.log = log
@@ -41,11 +50,13 @@ final class CommitQueue {
     func wait(
         for required: Offset, isPatient: Bool = false, _ done: @escaping (ErrorCode) -> Void
     ) {
-        let deadline = isPatient ? Instant.distantFuture : loop.now + patience
+        let timeout = max(patience, min(slowLatency * 2, Self.timeoutMax))
+        let deadline = isPatient ? Instant.distantFuture : loop.now + timeout
         // Mostly at the end; a reader may wait for an earlier write than the last.
         var place = waiting.count
         while place > 0, waiting[place - 1].required > required { place -= 1 }
-        waiting.insert(Entry(required: required, deadline: deadline, done: done), at: place)
+        waiting.insert(
+            Entry(required: required, since: loop.now, deadline: deadline, done: done), at: place)
         armTimer()
         if required <= log.highWatermark { highWatermarkMoved() }
     }
@@ -67,7 +78,7 @@ final class CommitQueue {
 
     /// Called by the partition. What waited goes on at the end of the turn.
     func highWatermarkMoved() {
-        guard !isDrainArmed, !waiting.isEmpty else { return }
+        guard !isDrainArmed, !waiting.isEmpty || overdue != nil else { return }
         isDrainArmed = true
         loop.atEndOfTurn { [weak self] in self?.drain() }
     }
@@ -78,6 +89,13 @@ final class CommitQueue {
         let committed = log.highWatermark
         let ready = Array(waiting.prefix { $0.required <= committed })
         waiting.removeFirst(ready.count)
+        if let write = overdue, write.required <= committed {
+            overdue = nil
+            slowLatency = loop.now - write.since
+        } else if slowLatency > .zero, let first = ready.first {
+            let latency = max(loop.now - first.since, slowLatency / 2)
+            slowLatency = latency * 2 > patience ? latency : .zero
+        }
         // Nobody need wait for a write that is not committed: who asks later must.
         if lastWrite <= committed {
             lastWrites.removeAll(keepingCapacity: true)
@@ -101,6 +119,7 @@ final class CommitQueue {
         let now = loop.now
         let late = waiting.filter { $0.deadline <= now }
         waiting.removeAll { $0.deadline <= now }
+        if overdue == nil, let first = late.first { overdue = (first.required, first.since) }
         for entry in late { entry.done(.coordinatorNotAvailable) }
         armTimer()
     }

@@ -47,6 +47,7 @@ extension ReplicaFetcher {
             shard.node.log.info(
                 "replicaFetchFailed", ["leader": leader.rawValue, "cause": cause])
         }
+        if let connection { peerBackoff = connection.backoff }
         connection?.close()
         connection = nil
         sessionID = 0

@@ -18,7 +18,8 @@ extension ReplicaFetcher {
         request.maxWaitMs = Int32(wait.inMilliseconds)
         request.minBytes = 1
         // All members are in one directory.
-        let isFull = members.values.first?.partition.directory.isFull == true
+        let directory = members.values.first?.partition.directory
+        let isFull = directory?.isFull == true || directory?.isStalled == true
         let least = Int32(FetchTerms.fullFollowersBytes)
         request.maxBytes = isFull ? least : max(settings.responseMaxBytes, least + 1)
         request.sessionID = sessionID
@@ -79,8 +80,8 @@ extension ReplicaFetcher {
     }
 
     private func ask(_ member: Member) -> FetchRequest.FetchPartition? {
-        guard !member.isSyncing else { return nil }
         member.isChanged = false
+        guard !member.isSyncing else { return nil }
         let partition = member.partition
         guard let follower = partition.follower else { return nil }
         // Each fetch repeats what the session was told last, and a log that was cut keeps that promise no more.

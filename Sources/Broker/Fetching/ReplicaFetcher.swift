@@ -32,6 +32,10 @@ final class ReplicaFetcher {
     let leader: BrokerID
     unowned let shard: Shard
     var connection: PeerConnection?
+    /// The backoff of the previous connection, which the next one continues.
+    var peerBackoff = PeerBackoff()
+    /// The next request is sent without waiting for syncs, to report a stalled directory.
+    private var isStallReportDue = false
     var sessionID: Int32 = 0
     var sessionEpoch: Int32 = 0
     /// The leader had no session to give: full requests, which wait as others do.
@@ -159,8 +163,23 @@ final class ReplicaFetcher {
         }
     }
 
+    /// Sends one fetch although syncs are pending. The fetch repeats offsets that are already durable and is marked
+    /// like that of a full disk (decision 0053), so the leader removes the lagging replicas from the ISR at once.
+    func reportStall() {
+        isStallReportDue = true
+        pumpSoon()
+    }
+
+    /// False if a log was truncated below the offset that the fetch session would repeat.
+    private var areSessionOffsetsValid: Bool {
+        members.values.allSatisfy { !$0.isTold || $0.toldOffset <= $0.partition.log.logEndOffset }
+    }
+
     private func pump() {
-        guard syncing == 0, inFlight < Self.inFlightMax, shard.brokerEpoch != .none else { return }
+        let reportsStall = isStallReportDue && areSessionOffsetsValid
+        isStallReportDue = false
+        guard syncing == 0 || reportsStall else { return }
+        guard inFlight < Self.inFlightMax, shard.brokerEpoch != .none else { return }
         guard shard.loop.now >= pausedUntil else { return }
         // The second request only carries news; the first may be empty, to go on listening.
         guard inFlight == 0 || !changed.isEmpty else { return }
@@ -202,6 +221,7 @@ final class ReplicaFetcher {
             clientID: "broker-\(shard.nodeID.rawValue)-fetcher-\(shard.index)", loop: shard.loop,
             transport: shard.node.world.transport, security: shard.node.securityAmongBrokers,
             receiveBufferBytes: shard.node.fetching.receiveBufferBytes)
+        connection?.backoff = peerBackoff
         return connection
     }
 }

@@ -171,8 +171,8 @@ extension GroupCoordinator {
     }
 
     private func mayTell(_ question: OffsetQuestion) -> ErrorCode? {
-        // A coordinator that was frozen may have been replaced: what it knows is of the past.
-        guard isTrusted else { return .notCoordinator }
+        // `whenTrusted` has confirmed the leadership as of the request's arrival. It may have ended since.
+        guard refusal == nil else { return .notCoordinator }
         return mind.fault(ofFetch: question.claim, in: question.group)
     }
 

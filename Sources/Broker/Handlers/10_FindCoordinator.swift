@@ -94,7 +94,7 @@ enum FindCoordinatorHandler {
             found.errorCode = .coordinatorNotAvailable
             return found
         }
-        guard leader != shard.nodeID || shard.node.lease.isHeld(at: shard.loop.now) else {
+        guard leader != shard.nodeID || shard.node.lease.isRenewing(at: shard.loop.now) else {
             found.errorCode = .coordinatorNotAvailable
             found.errorMessage = "this broker has lost the controllers, and may have been replaced"
             return found

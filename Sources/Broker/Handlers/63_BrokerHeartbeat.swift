@@ -14,9 +14,7 @@ enum BrokerHeartbeatHandler {
             wantsShutdown: request.wantShutDown,
             offlineDirectories: request.offlineLogDirs.map { DirectoryID($0) },
             cordonedDirectories: request.cordonedLogDirs.map { $0.map { DirectoryID($0) } })
-        driver.decide { controller, now throws(ControllerError) in
-            try controller.heartbeat(beat, now: now)
-        } completion: { outcome in
+        driver.heartbeat(beat) { outcome in
             var response = BrokerHeartbeatResponse()
             switch outcome {
             case .success(let reply):

@@ -45,6 +45,9 @@ final class BrokerLifecycle {
     /// attempts fall into the controller's grace; of a new controller this broker hears by itself.
     static let reconnectPause = Duration.milliseconds(20)
     static let reconnectPauseMax = Duration.milliseconds(160)
+    /// The least timeout of a heartbeat. A timeout closes the connection, which the controller takes as a sign of a
+    /// crash, so it must not happen merely because a commit is slow. Failover does not depend on it.
+    static let heartbeatTimeoutMin = Duration.seconds(10)
 
     private var registration: Registration
     private let node: Node
@@ -76,6 +79,8 @@ final class BrokerLifecycle {
     /// There is news since the heartbeat under way was sent.
     private var mustRepeat = false
     private var hasServed = false
+    /// Heartbeats ask the controller to fence this broker, because its storage is stalled.
+    private var wantsFence = false
     /// The directories say under which epoch they are in use.
     private var isNoted = false
     private var isLeaving = false
@@ -226,10 +231,12 @@ final class BrokerLifecycle {
         request.brokerEpoch = epoch.rawValue
         request.currentMetadataOffset = appliedOffset().rawValue
         request.wantShutDown = isLeaving
+        request.wantFence = wantsFence
         request.offlineLogDirs = offlineDirectories.filter { $0 != .lost }.map(\.uuid)
         let sentAt = loop.now
         channel.send(
-            request, versions: Self.heartbeatVersions, timeout: node.configuration.brokerSession
+            request, versions: Self.heartbeatVersions,
+            timeout: max(node.configuration.brokerSession, Self.heartbeatTimeoutMin)
         ) { [weak self] in self?.heartbeatAnswered($0, sentAt: sentAt) }
     }
 
@@ -242,6 +249,7 @@ final class BrokerLifecycle {
         switch response.errorCode {
         case .none:
             refusals = 0
+            lease.heartbeatTook(loop.now - sentAt, now: loop.now)
             if response.isFenced { lease.lost() } else { lease.heartbeatAnswered(sentAt: sentAt) }
             obey(response)
             if mustRepeat { heartbeat() }
@@ -293,6 +301,20 @@ final class BrokerLifecycle {
         heartbeat()
     }
 
+    /// Asks to be fenced while the storage is stalled, and to be unfenced afterwards.
+    ///
+    /// Fencing helps only if another broker can take over and the controller can commit the change. Otherwise it would
+    /// take effect after the stall, and prolong the outage.
+    func storageChecked(isStalled: Bool, hasActivePeer: @autoclosure () -> Bool) {
+        let wanted =
+            isStalled
+            && (wantsFence || node.state == .recovery
+                || (node.lease.isRenewing(at: loop.now) && hasActivePeer()))
+        guard wanted != wantsFence else { return }
+        wantsFence = wanted
+        heartbeat()
+    }
+
     /// Shards have replayed more metadata: the controller may be waiting for it.
     func appliedMore() {
         if epoch != .none, appliedOffset().rawValue >= epoch.rawValue { node.isOpen = true }
@@ -321,6 +343,11 @@ final class BrokerLifecycle {
 }
 
 extension NodeConfiguration {
+    /// True if a deposed controller writes a no-op record before its configured check-quorum timeout expires.
+    var hasFrequentNoOps: Bool {
+        noOpInterval > .zero && noOpInterval <= quorumFetchTimeout * 3 / 2
+    }
+
     /// What a lease of this broker is made of.
     var leaseTerms: LeadershipLease.Terms {
         // Without no-op records a deposed controller finds out by its own check of the quorum only.

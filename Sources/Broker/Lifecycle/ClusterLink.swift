@@ -14,6 +14,9 @@ final class ClusterLink {
     let node: Node
     let loop: any Loop
     let shards: [LoopBound<Shard>]
+    /// The shards that serve connections: `shards`, and that of the controller listeners if there is one.
+    private let servingShards: [LoopBound<Shard>]
+    private let stalls: StallMonitor
     private let storage: BrokerStorage
     let quorum: RaftDriver
     let publisher: MetadataPublisher
@@ -45,16 +48,22 @@ final class ClusterLink {
 
     init(
         node: Node, shards: [LoopBound<Shard>], quorum: RaftDriver, controller: ControllerDriver?,
-        registration: BrokerLifecycle.Registration?, storage: BrokerStorage
+        registration: BrokerLifecycle.Registration?, storage: BrokerStorage,
+        listenerShard: LoopBound<Shard>?
     ) {
         self.storage = storage
         self.node = node
         self.shards = shards
+        servingShards = shards + (listenerShard.map { [$0] } ?? [])
+        stalls = StallMonitor(
+            node: node, shards: shards, directories: storage.directories,
+            metadataLog: (quorum.store.directory, quorum.flusher))
         self.quorum = quorum
         self.controller = controller
         loop = node.world.metadataLoop
         let publisher = MetadataPublisher(node: node, shards: shards)
         self.publisher = publisher
+        publisher.listenerShard = listenerShard
         publisher.storedEnd = quorum.raft.log.end
         let interval = node.configuration.snapshotInterval
         snapshots = SnapshotKeeper(
@@ -81,12 +90,15 @@ final class ClusterLink {
         quorum.listener = self
         quorum.failed = { [weak self] in self?.failed?($0) }
         channel.negotiated = { [weak self] versions in
-            for shard in self?.shards ?? [] { shard.post { $0.controllerVersions = versions } }
+            for shard in self?.servingShards ?? [] {
+                shard.post { $0.controllerVersions = versions }
+            }
         }
         publisher.appliedMore = { [weak self] in self?.lifecycle?.appliedMore() }
         if let lifecycle { join(lifecycle) }
         quorum.start()
         snapshots.start()
+        stalls.start()
     }
 
     /// All logs are open: the broker may join, once it is noted as whom.
@@ -105,6 +117,16 @@ final class ClusterLink {
         lifecycle.registered = { [weak self] epoch in self?.registered(epoch) }
         lifecycle.unfenced = { [weak self] in self?.serving?() }
         lifecycle.failed = { [weak self] in self?.failed?($0) }
+        stalls.checked = { [weak self] needsFencing in
+            guard let self else { return }
+            self.lifecycle?.storageChecked(
+                isStalled: needsFencing, hasActivePeer: self.hasActivePeer)
+        }
+    }
+
+    /// True if another broker is unfenced and not shutting down.
+    private var hasActivePeer: Bool {
+        publisher.image.allBrokers.contains { $0.isActive && $0.id != node.configuration.nodeID }
     }
 
     private func registered(_ epoch: BrokerEpoch) {
@@ -275,7 +297,7 @@ extension ClusterLink: QuorumListener {
         let level = quorum.raft.log.voters.kraftVersion
         guard level != kraftVersionTold else { return }
         kraftVersionTold = level
-        for shard in shards { shard.post { $0.kraftVersion = level } }
+        for shard in servingShards { shard.post { $0.kraftVersion = level } }
     }
 
     func committed(_ batches: [CommittedBatch]) {
@@ -302,7 +324,7 @@ extension ClusterLink: QuorumListener {
         // A broker is open when it is registered; a controller alone, while it knows whom to follow.
         if !node.configuration.isBroker { node.isOpen = leadership.leader != nil }
         let leader = leadership.leader
-        for shard in shards { shard.post { $0.controllerID = leader } }
+        for shard in servingShards { shard.post { $0.controllerID = leader } }
     }
 
     func leadershipActive(in term: Term, after predecessor: LeaderEnd?) {

@@ -15,6 +15,8 @@ final class MetadataPublisher {
     private let node: Node
     private let loop: any Loop
     private let shards: [LoopBound<Shard>]
+    /// The shard of the controller listeners, which owns no partitions.
+    var listenerShard: LoopBound<Shard>?
     private var replay = MetadataReplay()
     /// Up to where records were replayed, those of an open transaction included.
     private(set) var replayedOffset = Offset.none
@@ -149,6 +151,7 @@ final class MetadataPublisher {
         let (image, delta) = replay.take()
         lastOffset.set(image.position.lastOffset.rawValue)
         lastTimestamp.set(image.position.timestamp.rawValue)
+        listenerShard?.post { $0.image = image }
         let me = LoopBound(self, on: loop)
         for (index, shard) in shards.enumerated() {
             shard.post { shard in
@@ -166,6 +169,7 @@ final class MetadataPublisher {
         hasNewAccess = false
         let authorizer = Authorizer(settings, replay.published)
         for shard in shards { shard.post { $0.accessChanged(authorizer) } }
+        listenerShard?.post { $0.accessChanged(authorizer) }
     }
 
     /// The same for who logs in: nodes do before there is a quorum, and while its first records are on their way.
@@ -177,6 +181,7 @@ final class MetadataPublisher {
         hasNewCredentials = false
         let credentials = replay.published.scramCredentials
         for shard in shards { shard.post { $0.credentials = credentials } }
+        listenerShard?.post { $0.credentials = credentials }
     }
 
     private func applied(_ offset: Offset, by shard: Int) {

@@ -19,10 +19,13 @@ public struct QuorumFacts: Equatable, Sendable {
     /// Where the set of voters in force stands in the log; `.none` if it does not.
     public let votersOffset: Offset
     public let logEnd: Offset
+    /// The time that the replica currently adds to its configured timeouts.
+    public let timeoutExtension: Duration
 
     public init(
         term: Term, isLeader: Bool, highWatermark: Offset?, leader: BrokerID? = nil,
-        voted: BrokerID? = nil, votersOffset: Offset = .none, logEnd: Offset = Offset(.max)
+        voted: BrokerID? = nil, votersOffset: Offset = .none, logEnd: Offset = Offset(.max),
+        timeoutExtension: Duration = .zero
     ) {
         self.term = term
         self.isLeader = isLeader
@@ -31,6 +34,7 @@ public struct QuorumFacts: Equatable, Sendable {
         self.voted = voted
         self.votersOffset = votersOffset
         self.logEnd = logEnd
+        self.timeoutExtension = timeoutExtension
     }
 }
 
@@ -119,7 +123,8 @@ extension BrokerServer {
             return QuorumFacts(
                 term: raft.term, isLeader: raft.isLeader, highWatermark: raft.highWatermark,
                 leader: election.leader, voted: election.voted?.id,
-                votersOffset: raft.log.voters.latestOffset, logEnd: raft.log.end)
+                votersOffset: raft.log.voters.latestOffset, logEnd: raft.log.end,
+                timeoutExtension: raft.timeoutExtension)
         }
     }
 
@@ -166,6 +171,8 @@ extension BrokerServer {
             shard.groupCoordinators = [:]
             shard.topicWaits = []
             shard.sessions = FetchSessionCache(slots: 1)
+        } else if let listenerShard, listenerShard.loop === loop {
+            listenerShard.take().cluster = nil
         } else {
             let link = cluster.take()
             link.failed = nil

@@ -24,6 +24,8 @@ public struct StartError: Error, CustomStringConvertible {
 public final class BrokerServer: Sendable {
     private let node: Node
     let shards: [LoopBound<Shard>]
+    /// A shard without partitions on `World.controllerListenerLoop`, which serves the controller listeners.
+    let listenerShard: LoopBound<Shard>?
     let cluster: LoopBound<ClusterLink>
     private let upkeep: LoopBound<Upkeep>
     private let listeners: [any Listener]
@@ -66,14 +68,19 @@ public final class BrokerServer: Sendable {
             shards.append(LoopBound(shard, on: loop))
         }
         self.shards = shards
+        let listenerShard = node.world.controllerListenerLoop.map { loop in
+            let shard = Shard(index: shards.count, loop: loop, node: node, storage: brokerStorage)
+            return LoopBound(shard, on: loop)
+        }
+        self.listenerShard = listenerShard
         // Before anything changes on disk. Who connects from here on waits in the kernel's queue.
-        listeners = try Self.listen(node, shards, .served)
+        listeners = try Self.listen(node, shards, listenerShard, brokerStorage, .served)
         let storage: NodeStorage
         let link: ClusterLink
         do throws(StartError) {
             storage = try NodeStorage.open(
                 checked, world: node.world, log: node.logging.log("storage"))
-            link = try Self.makeLink(node, storage, shards, brokerStorage)
+            link = try Self.makeLink(node, storage, shards, listenerShard, brokerStorage)
         } catch {
             for listener in listeners { listener.close() }
             throw error
@@ -98,6 +105,7 @@ public final class BrokerServer: Sendable {
                 shard.startCleaning()
             }
         }
+        listenerShard?.post { $0.cluster = cluster }
         let loading = LogLoading(
             node: node, shards: shards, directories: directories,
             now: node.world.dataLoops[0].wallTime
@@ -143,7 +151,7 @@ public final class BrokerServer: Sendable {
 
     private static func makeLink(
         _ node: Node, _ storage: NodeStorage, _ shards: [LoopBound<Shard>],
-        _ brokerStorage: BrokerStorage
+        _ listenerShard: LoopBound<Shard>?, _ brokerStorage: BrokerStorage
     ) throws(StartError) -> ClusterLink {
         let configuration = node.configuration
         let store = storage.metadata
@@ -162,6 +170,7 @@ public final class BrokerServer: Sendable {
             do throws(MetadataStoreError) {
                 let credentials = try quorum.storedCredentials(storage.bootstrap)
                 for shard in shards { shard.post { $0.credentials = credentials } }
+                listenerShard?.post { $0.credentials = credentials }
             } catch {
                 throw StartError(error.description)
             }
@@ -182,7 +191,7 @@ public final class BrokerServer: Sendable {
         }
         return ClusterLink(
             node: node, shards: shards, quorum: quorum, controller: controller,
-            registration: registration, storage: brokerStorage)
+            registration: registration, storage: brokerStorage, listenerShard: listenerShard)
     }
 
     private static func makeController(
@@ -205,24 +214,27 @@ public final class BrokerServer: Sendable {
             settings, bootstrap: storage.bootstrap, loop: node.world.metadataLoop,
             logging: node.logging, metrics: node.metrics, seed: node.world.entropy.next())
         driver.records = quorum
+        driver.confirmsLeadershipOnDemand = !configuration.hasFrequentNoOps
         return driver
     }
 
     private static func listen(
-        _ node: Node, _ shards: [LoopBound<Shard>], _ table: APITable
+        _ node: Node, _ shards: [LoopBound<Shard>], _ listenerShard: LoopBound<Shard>?,
+        _ storage: BrokerStorage, _ table: APITable
     ) throws(StartError) -> [any Listener] {
         let configuration = node.configuration
         var listeners: [any Listener] = []
         do throws(NetworkError) {
             for endpoint in configuration.controllerListeners {
                 let context = ListenerContext(name: endpoint.listener, kind: .controller)
-                listeners.append(try listen(on: endpoint, context, node, shards, table))
+                let serving = listenerShard.map { [$0] } ?? shards
+                listeners.append(try listen(on: endpoint, context, node, serving, table))
             }
             for endpoint in configuration.brokerListeners {
                 let context = ListenerContext(name: endpoint.listener, kind: .broker)
                 listeners.append(try listen(on: endpoint, context, node, shards, table))
             }
-            if let http = try listenForMetrics(node, shards) { listeners.append(http) }
+            if let http = try listenForMetrics(node, storage) { listeners.append(http) }
         } catch {
             for listener in listeners { listener.close() }
             throw StartError(explain(error))
@@ -232,13 +244,14 @@ public final class BrokerServer: Sendable {
 
     /// Nobody asked for the default address: where another node has it already, this one goes without.
     private static func listenForMetrics(
-        _ node: Node, _ shards: [LoopBound<Shard>]
+        _ node: Node, _ storage: BrokerStorage
     ) throws(NetworkError) -> (any Listener)? {
         guard let address = node.configuration.httpListener else { return nil }
         do throws(NetworkError) {
             return try MetricsServer.listen(
-                host: address.host, port: address.port, on: shards[0].loop,
-                transport: node.world.transport, source: .of(node))
+                host: address.host, port: address.port,
+                on: node.world.httpLoop ?? node.world.dataLoops[0],
+                transport: node.world.transport, source: .of(node, storage))
         } catch {
             let isDefault = node.configuration.settings.fromFile["http.listener"] == nil
             guard isDefault, error.kind == .addressInUse else { throw error }
@@ -269,7 +282,7 @@ public final class BrokerServer: Sendable {
                 ? .noneForClients : .noneForConnections)
         return try node.world.transport.listen(
             host: endpoint.host, port: endpoint.port, options: options,
-            loops: node.world.dataLoops
+            loops: shards.map(\.loop)
         ) { connection in
             guard let home = shards.first(where: { $0.loop === connection.loop }) else {
                 preconditionFailure("connections live on the loops they were spread over")

@@ -18,6 +18,7 @@ public final class Node: Sendable {
     let security: NodeSecurity
     /// The broker's right to answer for its leaderships.
     let lease = Lease()
+    let health: NodeHealth
     let fetching: FetchSettings
     /// Fetch sessions of all loops together.
     let fetchSessionSlots: Int
@@ -70,6 +71,7 @@ public final class Node: Sendable {
         self.logging = logging
         self.metrics = metrics
         log = logging.log("broker")
+        health = NodeHealth(dataLoopCount: world.dataLoops.count)
         logins = NodeLogins(configuration, world, log)
         coordinatorWork = CoordinatorWork(
             threads: configuration.settings.int("group.coordinator.background.threads"))
@@ -165,9 +167,17 @@ final class ConnectionLimit: Sendable {
 /// When this broker's lease ends (`LeadershipLease`), for all loops.
 final class Lease: Sendable {
     private let expiry = Atomic<Int64>(0)
+    private let renewalDeadline = Atomic<Int64>(0)
 
     func set(_ lease: LeadershipLease) {
         expiry.store(lease.expiry.nanoseconds, ordering: .releasing)
+        renewalDeadline.store(lease.renewalDeadline.nanoseconds, ordering: .releasing)
+    }
+
+    /// True if the lease is held, or if the controller responds slowly and its next response is not overdue. This
+    /// grants nothing; it distinguishes a slow controller from a lost one.
+    func isRenewing(at now: Instant) -> Bool {
+        isHeld(at: now) || now.nanoseconds < renewalDeadline.load(ordering: .acquiring)
     }
 
     func isHeld(at now: Instant) -> Bool { now.nanoseconds < expiry.load(ordering: .acquiring) }

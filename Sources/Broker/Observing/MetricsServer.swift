@@ -4,7 +4,7 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// `GET /metrics`, `/ready` and `/live` on `http.listener`, on one of the data loops.
+/// `GET /metrics`, `/ready` and `/live` on `http.listener`, on `World.httpLoop`.
 ///
 /// As much of HTTP/1.1 as scrapers and probes need: a request line and headers up to `requestMax` bytes, no
 /// body, one request a connection.
@@ -16,6 +16,8 @@ final class MetricsServer {
     struct Source: Sendable {
         /// Nil if the node is ready, else what it waits for.
         let unreadiness: @Sendable (Instant) -> String?
+        /// Nil if the node works or will recover by itself, else why it needs a restart.
+        let fatalProblem: @Sendable (Instant) -> String?
         let metrics: @Sendable (Instant) -> SharedBytes
     }
 
@@ -82,7 +84,10 @@ private final class MetricsConnection: ConnectionHandler {
             }
             return Self.response("503 Service Unavailable", "\(cause)\n", isHead: isHead)
         case "/live":
-            return Self.response("200 OK", "live\n", isHead: isHead)
+            guard let cause = source.fatalProblem(now) else {
+                return Self.response("200 OK", "live\n", isHead: isHead)
+            }
+            return Self.response("503 Service Unavailable", "\(cause)\n", isHead: isHead)
         default:
             return Self.response(
                 "404 Not Found", "there are /metrics, /ready and /live\n", isHead: isHead)
@@ -108,12 +113,21 @@ private final class MetricsConnection: ConnectionHandler {
 
 extension MetricsServer.Source {
     /// A node's answers.
-    static func of(_ node: Node) -> MetricsServer.Source {
-        MetricsServer.Source { now in
+    static func of(_ node: Node, _ storage: BrokerStorage) -> MetricsServer.Source {
+        let storageFailure: @Sendable () -> String? = {
+            guard node.configuration.isBroker, storage.directories.allSatisfy(\.isOffline) else {
+                return nil
+            }
+            return "all log directories have failed: repair the disks and restart the node"
+        }
+        return MetricsServer.Source { now in
+            if let problem = storageFailure() ?? node.health.readinessProblem(at: now) {
+                return problem
+            }
             guard node.configuration.isBroker else { return node.isOpen ? nil : "no leader yet" }
             return switch node.state {
             // While another controller begins, a lease ends for a moment.
-            case .running where !node.lease.isHeld(at: now - .seconds(1)):
+            case .running where !node.lease.isRenewing(at: now - .seconds(1)):
                 "no controller answers: the quorum may have no leader"
             case .running: nil
             case .starting where node.logsLeft == .max: "looking for logs"
@@ -122,6 +136,8 @@ extension MetricsServer.Source {
             case .recovery: "catching up with the metadata, or fenced"
             case .pendingControlledShutdown, .shuttingDown: "shutting down"
             }
+        } fatalProblem: { now in
+            storageFailure() ?? node.health.livenessProblem(at: now)
         } metrics: { now in
             let own = [
                 MetricSample(Catalogue.brokerState, [], Int64(node.state.rawValue)),

@@ -154,15 +154,17 @@ extension Partition {
             // With an error nothing else is told: a position out of range may be another log's.
             let code = errorCode(reading: error)
             return .failure(
-                code == .offsetOutOfRange && mayBeReplaced(for: reader)
+                code == .offsetOutOfRange && mayBeReplaced(for: reader, at: target.fetchOffset)
                     ? .notLeaderOrFollower : code)
         }
     }
 
     /// A leader that was stopped may lack what its successor has: a consumer that heard of a position out of range
     /// would begin anew, or leave records out.
-    private func mayBeReplaced(for reader: FetchReader) -> Bool {
+    private func mayBeReplaced(for reader: FetchReader, at offset: Offset) -> Bool {
         guard case .consumer = reader, leader != nil else { return false }
+        // Records below the log start were deleted, whichever replica leads. A slow controller must not hide that.
+        if offset < log.logStartOffset { return !shard.node.lease.isRenewing(at: shard.loop.clock) }
         return !shard.node.lease.isHeld(at: shard.loop.clock)
     }
 

@@ -1,5 +1,6 @@
 internal import Model
 internal import Ports
+internal import Replication
 
 /// The lease (`LeadershipLease`) lapses for a moment when the machine or the quorum's disks stall, or a controller is
 /// replaced. Whoever needs it waits a little, for clients tell their users of the error that another answer would be,
@@ -10,20 +11,27 @@ extension Shard {
 
     /// Runs `body` with true as soon as the lease holds, with false if it does not come back or `isOver` tells that
     /// there is nothing more to wait for.
+    ///
+    /// The lease must cover the time of this call, not the time of the response. A heartbeat sent after this call
+    /// proves that the broker was not replaced before it, however late the response arrives (like Raft's ReadIndex).
+    /// The wait is longer while the controller responds slowly.
     func whenLeased(
         unless isOver: @escaping () -> Bool, _ body: @escaping (_ isLeased: Bool) -> Void
     ) {
-        waitForLease(until: loop.now + Self.lapseMax, unless: isOver, body)
+        waitForLease(covering: loop.clock, unless: isOver, body)
     }
 
     private func waitForLease(
-        until end: Instant, unless isOver: @escaping () -> Bool, _ body: @escaping (Bool) -> Void
+        covering start: Instant, unless isOver: @escaping () -> Bool,
+        _ body: @escaping (Bool) -> Void
     ) {
         guard !isOver() else { return body(false) }
-        guard !node.lease.isHeld(at: loop.now) else { return body(true) }
+        guard !node.lease.isHeld(at: start) else { return body(true) }
+        let isSlow = node.lease.isRenewing(at: loop.now)
+        let end = start + (isSlow ? LeadershipLease.renewalWaitMax : Self.lapseMax)
         guard loop.now < end else { return body(false) }
         loop.arm(at: min(loop.now + Self.lapseStep, end)) {
-            self.waitForLease(until: end, unless: isOver, body)
+            self.waitForLease(covering: start, unless: isOver, body)
         }
     }
 }

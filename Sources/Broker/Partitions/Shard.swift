@@ -143,6 +143,7 @@ final class Shard {
     /// Begins what goes on by itself.
     func start() {
         loop.arm(at: loop.now + PartitionGauges.interval) {
+            self.node.health.dataLoopRan(self.index, at: self.loop.now)
             self.gauges.count(self)
             self.groupMetrics.count(
                 self.coordinatorsInOrder, work: self.node.coordinatorWork.count)

@@ -31,12 +31,25 @@ enum PeerError: Error, Equatable {
 ///
 /// Requests are answered in order. When the connection ends, every request in flight fails with
 /// `.disconnected`; whether the peer acted on it is unknown, so callers retry only what may be repeated.
+///
+/// Connection setup (DNS, TCP, TLS, ApiVersions, SASL) is independent of request timeouts: a request that times out
+/// before it was sent fails alone, and its retry finds the setup further along. While the peer has not responded, a
+/// second, short-lived attempt runs beside the first, so that a healed partition or a new address is noticed within
+/// about a second. The timeout of a sent request counts only time in which no bytes arrive, and backs off
+/// (`PeerBackoff`).
 final class PeerConnection {
     /// Requests that may wait for an answer at once.
     static let inFlightMax = 1_000
-    /// A link that was cut for longer has cost its connections, so that nobody waits, when it is healed,
-    /// for a kernel that sends again ever more rarely, or for an answer that is lost.
-    static let silenceLimit = Duration.seconds(5)
+    /// The limit for the whole setup of a connection.
+    static let setupMax = Duration.seconds(60)
+    /// The limit for DNS, TCP and TLS within the setup.
+    static let connectMax = Duration.seconds(30)
+    /// How often a setup is checked. A second attempt starts at the first check.
+    static let setupCheckInterval = Duration.seconds(1)
+    /// How long a second attempt runs before another replaces it.
+    static let secondAttemptMax = Duration.seconds(2)
+    /// The limit for a request whose response keeps arriving.
+    static let transferMax = Duration.seconds(600)
 
     let host: String
     let port: UInt16
@@ -45,6 +58,7 @@ final class PeerConnection {
     private let clientID: String
     private let security: PeerSecurity
     private let options: SocketOptions
+    var backoff = PeerBackoff()
     /// Called when an established connection, or an attempt, ends.
     var disconnected: ((CloseReason) -> Void)?
     /// Called when a connection has told what the other side speaks.
@@ -61,6 +75,13 @@ final class PeerConnection {
     /// When the session is to be renewed.
     private var renewalAt = Instant.distantFuture
     private var state = State.idle
+    private var setupTimer: TimerID?
+    private var secondAttempt: (connection: any Connection, began: Instant, correlationID: Int32)?
+    /// When the latest complete frame arrived.
+    private var lastFrameAt = Instant.zero
+    /// When the ApiVersions request was sent, and how long the response took.
+    private var handshakeSentAt = Instant.zero
+    private var roundTripTime = Duration.zero
     private var waiting: [InFlight] = []
     private var nextCorrelationID: Int32 = 0
 
@@ -68,11 +89,14 @@ final class PeerConnection {
         let correlationID: Int32
         let key: ApiKey
         let versions: ClosedRange<Int16>
-        let timer: TimerID
+        /// The caller's timeout, before backoff.
+        let timeout: Duration
+        var timer: TimerID
         let encode: (Int16) throws(EncodeError) -> SharedBytes
         let finish: (Result<SharedBytes, PeerError>, Int16) -> Void
         /// In which version it was sent; nil while it waits.
         var sentIn: Int16?
+        var sentAt = Instant.zero
     }
 
     init(
@@ -87,8 +111,7 @@ final class PeerConnection {
         self.security = security
         options = SocketOptions(
             framing: .lengthPrefixed(limit: frameLimit), tls: security.tls,
-            receiveBufferBytes: receiveBufferBytes, silenceLimit: Self.silenceLimit,
-            connectTimeout: .seconds(2))
+            receiveBufferBytes: receiveBufferBytes)
     }
 
     var isOpen: Bool {
@@ -106,11 +129,14 @@ final class PeerConnection {
             return
         }
         let correlationID = takeCorrelationID()
-        let timer = loop.arm(at: loop.now + timeout) { self.timedOut(correlationID) }
+        let timer = loop.arm(at: loop.now + backoff.timeout(timeout)) {
+            self.timedOut(correlationID)
+        }
         let clientID = clientID
         waiting.append(
             InFlight(
-                correlationID: correlationID, key: Request.apiKey, versions: versions, timer: timer
+                correlationID: correlationID, key: Request.apiKey, versions: versions,
+                timeout: timeout, timer: timer
             ) { (version) throws(EncodeError) in
                 try encodeRequest(
                     request, version: version, correlationID: correlationID, clientID: clientID)
@@ -119,14 +145,14 @@ final class PeerConnection {
             })
         switch state {
         case .idle:
-            state = .connecting(
-                transport.connect(host: host, port: port, options: options, on: loop, handler: self)
-            )
+            state = .connecting(connect(timeout: Self.connectMax))
+            watchSetup(since: loop.now)
         case .connecting, .asking, .loggingIn: break
         case .open(let connection, let offered):
             if loop.now < renewalAt {
                 sendWaiting(on: connection, offered)
             } else {
+                watchSetup(since: loop.now)
                 logIn(on: connection, offered)
             }
         }
@@ -158,6 +184,7 @@ final class PeerConnection {
             switch Self.frame(of: waiting[index], offered) {
             case .success(let (frame, version)):
                 waiting[index].sentIn = version
+                waiting[index].sentAt = loop.now
                 frames.append(.bytes(frame))
                 index += 1
             case .failure(let error):
@@ -185,15 +212,100 @@ final class PeerConnection {
     }
 
     private func timedOut(_ correlationID: Int32) {
-        guard waiting.contains(where: { $0.correlationID == correlationID }) else { return }
+        guard let index = waiting.firstIndex(where: { $0.correlationID == correlationID }) else {
+            return
+        }
+        let request = waiting[index]
+        guard request.sentIn != nil else {
+            waiting.remove(at: index)
+            return request.finish(.failure(.timedOut), request.versions.lowerBound)
+        }
+        let deadline = min(
+            max(request.sentAt, lastReceiveTime()) + backoff.timeout(request.timeout),
+            request.sentAt + max(request.timeout, Self.transferMax))
+        guard deadline <= loop.now else {
+            waiting[index].timer = loop.arm(at: deadline) { self.timedOut(correlationID) }
+            return
+        }
+        backoff.requestTimedOut()
         // Answers come in order: one that does not come blocks all behind it, so the connection goes.
         abandon(.timedOut)
+    }
+
+    private func lastReceiveTime() -> Instant {
+        max(lastFrameAt, current?.lastReceiveTime() ?? .zero)
+    }
+
+    /// Returns the earliest time for a response to the oldest request in flight, which is one round trip after it was
+    /// sent, and when bytes last arrived after it was sent. Returns nil if no request was sent.
+    func progress() -> (expectedAt: Instant, receivedAt: Instant?)? {
+        guard let request = waiting.first, request.sentIn != nil else { return nil }
+        let receivedAt = lastReceiveTime()
+        return (request.sentAt + roundTripTime, receivedAt > request.sentAt ? receivedAt : nil)
+    }
+
+    /// Fails all requests. Closes the connection only if a request was sent on it, so that a slow setup continues.
+    func cancelRequests() {
+        if waiting.first?.sentIn != nil { close() } else { failAll(.timedOut) }
+    }
+
+    // MARK: Setup
+
+    private func connect(timeout: Duration) -> any Connection {
+        var options = options
+        options.connectTimeout = timeout
+        options.silenceLimit = backoff.silenceLimit
+        return transport.connect(host: host, port: port, options: options, on: loop, handler: self)
+    }
+
+    private func watchSetup(since began: Instant) {
+        setupTimer = loop.arm(at: loop.now + Self.setupCheckInterval) { [weak self] in
+            self?.checkSetup(since: began)
+        }
+    }
+
+    private func checkSetup(since began: Instant) {
+        setupTimer = nil
+        guard loop.now - began < Self.setupMax else { return abandon(.timedOut) }
+        watchSetup(since: began)
+        switch state {
+        case .connecting, .asking:
+            if let secondAttempt, loop.now - secondAttempt.began < Self.secondAttemptMax { return }
+            endSecondAttempt()
+            secondAttempt = (connect(timeout: Self.secondAttemptMax), loop.now, takeCorrelationID())
+        case .idle, .loggingIn, .open: break
+        }
+    }
+
+    /// Continues the setup on the second attempt, which received a response before the first.
+    private func adoptSecondAttempt() {
+        guard let attempt = secondAttempt else { return }
+        secondAttempt = nil
+        handshakeSentAt = attempt.began
+        let first = current
+        state = .asking(
+            attempt.connection, correlationID: attempt.correlationID,
+            version: PeerVersions.newestQuestion)
+        first?.close(discarding: true)
+    }
+
+    private func endSecondAttempt() {
+        let attempt = secondAttempt
+        secondAttempt = nil
+        attempt?.connection.close(discarding: true)
+    }
+
+    private func endSetup() {
+        if let setupTimer { loop.disarm(setupTimer) }
+        setupTimer = nil
+        endSecondAttempt()
     }
 
     /// Fails what is in flight and forgets the connection.
     func close() { abandon(.disconnected(.closedLocally)) }
 
     private func abandon(_ error: PeerError) {
+        endSetup()
         current?.close(discarding: true)
         state = .idle
         failAll(error)
@@ -222,6 +334,12 @@ final class PeerConnection {
 
 extension PeerConnection: ConnectionHandler {
     func connected(_ connection: any Connection) {
+        if let secondAttempt, secondAttempt.connection === connection {
+            let request = PeerVersions.question(
+                PeerVersions.newestQuestion, correlationID: secondAttempt.correlationID,
+                clientID: clientID)
+            return connection.send([.bytes(request)])
+        }
         guard owns(connection) else { return }
         ask(connection, PeerVersions.newestQuestion)
     }
@@ -229,6 +347,7 @@ extension PeerConnection: ConnectionHandler {
     private func ask(_ connection: any Connection, _ version: Int16) {
         let correlationID = takeCorrelationID()
         state = .asking(connection, correlationID: correlationID, version: version)
+        handshakeSentAt = loop.now
         connection.send([
             .bytes(
                 PeerVersions.question(
@@ -237,7 +356,9 @@ extension PeerConnection: ConnectionHandler {
     }
 
     func received(_ frames: [SharedBytes], on connection: any Connection) {
+        if secondAttempt?.connection === connection { adoptSecondAttempt() }
         for frame in frames where owns(connection) {
+            lastFrameAt = loop.now
             guard frame.count >= 4 else {
                 abandon(.undecodable(.invalidValue("correlationID")))
                 return
@@ -256,6 +377,9 @@ extension PeerConnection: ConnectionHandler {
     }
 
     private func answered(_ answer: PeerVersions.Answer, on connection: any Connection) {
+        endSecondAttempt()
+        // A peer that was paused during the handshake must not pass for a very slow link.
+        roundTripTime = min(loop.now - handshakeSentAt, PeerBackoff.silenceLimit)
         switch answer {
         case .versions(let offered):
             guard security.login == nil else { return logIn(on: connection, offered) }
@@ -266,6 +390,7 @@ extension PeerConnection: ConnectionHandler {
     }
 
     private func opened(_ connection: any Connection, _ offered: PeerVersions) {
+        endSetup()
         state = .open(connection, offered)
         negotiated?(offered)
         sendWaiting(on: connection, offered)
@@ -321,6 +446,7 @@ extension PeerConnection: ConnectionHandler {
             return
         }
         waiting.removeFirst()
+        backoff.responseReceived(after: loop.now - request.sentAt, requested: request.timeout)
         loop.disarm(request.timer)
         request.finish(.success(frame), version)
     }
@@ -328,7 +454,12 @@ extension PeerConnection: ConnectionHandler {
     func drained(_ connection: any Connection) {}
 
     func closed(_ connection: any Connection, _ reason: CloseReason) {
+        if secondAttempt?.connection === connection { secondAttempt = nil }
         guard owns(connection) else { return }
+        if isOpen, case .failed(let error) = reason, error.kind == .timedOut {
+            backoff.connectionTimedOut()
+        }
+        endSetup()
         state = .idle
         security.ended(reason, to: host)
         failAll(.disconnected(reason))

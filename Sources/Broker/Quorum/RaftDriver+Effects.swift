@@ -12,7 +12,7 @@ extension RaftDriver {
         switch effect {
         case .persist(let state): persist(state)
         case .send(let id, let peer, let address, let request): send(id, peer, address, request)
-        case .cancel(_, let peer): peers.removeValue(forKey: peer)?.close()
+        case .cancel(_, let peer): peers[peer]?.cancelRequests()
         case .reply(let token, let response): reply(token, response, .empty)
         case .replyWithRecords(let token, let response, let range, let maxBytes):
             reply(token, .fetch(response), read(range, maxBytes))
@@ -47,6 +47,7 @@ extension RaftDriver {
         let text = state.encoded(
             dataVersion: raft.log.voters.kraftVersion, voters: raft.voters.voters.map(\.key.id))
         suspend()
+        let began = loop.now
         let (files, reserve) = (store.files, store.reserve)
         let bound = LoopBound(self, on: loop)
         flusher.perform {
@@ -67,6 +68,7 @@ extension RaftDriver {
                 if let outcome {
                     driver.fail("\(outcome)")
                 } else {
+                    driver.raft.persistTook(driver.loop.now - began)
                     driver.resume()
                 }
             }

@@ -68,7 +68,7 @@ extension RaftDriver {
         _ translate: @escaping (Request.Response) -> Raft.Response?
     ) {
         // The mind keeps its own time for requests; this one only cleans up behind it.
-        let timeout = raft.configuration.requestTimeout * 2
+        let timeout = max(raft.configuration.requestTimeout * 2, PeerConnection.transferMax)
         way.connection.send(request, versions: versions, timeout: timeout) { [weak self] result in
             guard let self else { return }
             if case .success = result, case .replica(let id) = way.peer {

@@ -183,9 +183,23 @@ final class RaftDriver {
         guard next < .distantFuture else { return }
         let id = loop.arm(at: next) { [weak self] in
             self?.timer = nil
-            self?.handle { raft, now, effects in raft.deadlineReached(now: now, &effects) }
+            self?.deadlineReached()
         }
         timer = (id, next)
+    }
+
+    private func deadlineReached() {
+        let progress = peers.compactMap { peer, connection in
+            connection.progress().map { (peer, $0) }
+        }
+        // The order of the peers has no effect: each call changes only the deadlines that concern its peer.
+        handle { raft, now, effects in
+            for (peer, request) in progress {
+                raft.requestProgressed(
+                    to: peer, expectedAt: request.expectedAt, receivedAt: request.receivedAt)
+            }
+            raft.deadlineReached(now: now, &effects)
+        }
     }
 
     // MARK: Syncing
@@ -217,6 +231,7 @@ final class RaftDriver {
             return
         }
         metrics.committed(loop.now - began, at: loop.now)
+        raft.logSyncTook(loop.now - began)
         store.log.flushCompleted(ticket)
         // From outside: an effect may be waiting for the disk, and must be done before the mind hears of this.
         events.insert({ raft, now, effects in raft.synced(mark, now: now, &effects) }, at: 0)

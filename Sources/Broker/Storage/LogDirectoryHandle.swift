@@ -6,7 +6,9 @@ internal import Synchronization
 /// One of the node's log directories: its identity, its threads, and whether it can be used.
 ///
 ///     online ── a write finds no room ─▶ full ── there is room again ─▶ online
-///        └──────── a sync fails or hangs ─┴──────▶ offline, until the process ends
+///        └──────── a sync fails ──────────┴──────▶ offline, until the process ends
+///
+/// Independently of these states, a directory is stalled while a sync is overdue (`StallMonitor`).
 final class LogDirectoryHandle: Sendable {
     let id: DirectoryID
     let path: String
@@ -19,6 +21,7 @@ final class LogDirectoryHandle: Sendable {
 
     private let failed = Atomic<Bool>(false)
     private let full = Atomic<Bool>(false)
+    private let stalled = Atomic<Bool>(false)
     /// Names that the checkpoint files may still have rows of, although their logs are gone, each with the
     /// number of the round in which the log went.
     private let stale = Mutex<(round: Int, written: Int, names: [TopicPartition: Int])>((0, 0, [:]))
@@ -53,6 +56,12 @@ final class LogDirectoryHandle: Sendable {
 
     /// After a failed sync nothing in it is trusted again before a restart.
     var isOffline: Bool { failed.load(ordering: .acquiring) }
+
+    /// True while a sync exceeds `log.flush.stall.ms`. The directory stays online.
+    var isStalled: Bool {
+        get { stalled.load(ordering: .relaxed) }
+        set { stalled.store(newValue, ordering: .relaxed) }
+    }
 
     // MARK: Room
 

@@ -4,17 +4,15 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// What is done from time to time: checkpoints, lagging followers, stalled disks, old segments; and closing
+/// What is done from time to time: checkpoints, lagging followers, old segments; and closing
 /// the logs at the end. Lives on the metadata loop; the disk's part runs on each directory's flusher.
 final class Upkeep {
-    static let stallCheckInterval = Duration.seconds(1)
+    static let descriptorCheckInterval = Duration.seconds(1)
 
     private let node: Node
     private let loop: any Loop
     private let shards: [LoopBound<Shard>]
     private let directories: [OpenDirectory]
-    /// One for each of `directories`.
-    private var stallWatches: [StallWatch]
     private var isStarted = false
     private var isStopped = false
     private var isRoundRunning = false
@@ -22,15 +20,14 @@ final class Upkeep {
     /// How often logs were asked for their offsets.
     private var gatherings = 0
     private let space: SpaceWatch
+    /// The earliest time for the next periodic high watermark checkpoint of each directory.
+    private var nextHighWatermarkCheckpoint: [DirectoryID: Instant] = [:]
 
     init(node: Node, shards: [LoopBound<Shard>], directories: [OpenDirectory]) {
         self.node = node
         self.shards = shards
         self.directories = directories
         loop = node.world.metadataLoop
-        let watch = StallWatch(
-            limit: node.configuration.flushStall, gapMax: Self.stallCheckInterval * 2)
-        stallWatches = Array(repeating: watch, count: directories.count)
         space = SpaceWatch(node: node, directories: directories, shards: shards)
     }
 
@@ -40,13 +37,10 @@ final class Upkeep {
         isStarted = true
         if isRoundWanted { checkpointsWanted() }
         let configuration = node.configuration
-        repeatEvery(configuration.highWatermarkCheckpointInterval) { $0.checkpoint(.highWatermark) }
+        repeatEvery(configuration.highWatermarkCheckpointInterval) { $0.checkpointHighWatermarks() }
         repeatEvery(configuration.recoveryPointInterval) { $0.checkpointRecovery() }
         repeatEvery(configuration.logStartCheckpointInterval) { $0.checkpoint(.logStart) }
-        repeatEvery(Self.stallCheckInterval) { upkeep in
-            upkeep.checkStalls()
-            upkeep.checkDescriptors()
-        }
+        repeatEvery(Self.descriptorCheckInterval) { $0.checkDescriptors() }
         repeatEvery(SpaceWatch.interval) { $0.space.look() }
         let lag = configuration.replicaLagTimeMax
         repeatEvery(lag / 2) { upkeep in
@@ -77,6 +71,27 @@ final class Upkeep {
         gather([kind]) { upkeep, gathered in
             for open in upkeep.directories where !open.handle.isOffline {
                 upkeep.write([kind], gathered, to: open) { _, _ in }
+            }
+        }
+    }
+
+    /// The longest pause after a slow high watermark checkpoint.
+    private static let checkpointPauseMax = Duration.seconds(60)
+
+    /// Writes the high watermarks, except to directories that are still busy with the previous checkpoint. A checkpoint
+    /// delays the syncs that acknowledgements wait for, so on a slow disk it gets only a fifth of the time.
+    private func checkpointHighWatermarks() {
+        gather([.highWatermark]) { upkeep, gathered in
+            let began = upkeep.loop.now
+            for open in upkeep.directories where !open.handle.isOffline {
+                let id = open.handle.id
+                if let next = upkeep.nextHighWatermarkCheckpoint[id], began < next { continue }
+                upkeep.nextHighWatermarkCheckpoint[id] = Instant.distantFuture
+                upkeep.write([.highWatermark], gathered, to: open) { upkeep, _ in
+                    let now = upkeep.loop.now
+                    let pause = min((now - began) * 4, Self.checkpointPauseMax)
+                    upkeep.nextHighWatermarkCheckpoint[id] = now + pause
+                }
             }
         }
     }
@@ -201,17 +216,6 @@ final class Upkeep {
     private func checkDescriptors() {
         guard node.world.fileSystem.descriptorSupply > .ample else { return }
         shards[0].post { $0.descriptors.beginRoundsIfDue() }
-    }
-
-    // MARK: Stalls
-
-    /// A sync that runs for too long is a disk that does not answer: its leaders must move.
-    private func checkStalls() {
-        for (index, open) in directories.enumerated() where !open.handle.isOffline {
-            let since = open.handle.flusher.busySince
-            guard stallWatches[index].isOverdue(busySince: since, now: loop.now) else { continue }
-            failed(open, "flushStalled", "for \(loop.now - (since ?? loop.now))")
-        }
     }
 
     /// What is in the directory is not to be trusted, or not to be had: its leaders move.

@@ -39,7 +39,8 @@ extension Settings {
             "How often logs are looked through for what to sync."),
         .long(
             "log.flush.stall.ms", 5_000, valid: .atLeast(1),
-            "Martlet's own: a sync that lasts longer takes its log directory offline."),
+            "Martlet's own: a sync that lasts longer moves leaders off its log directory until it ends."
+        ),
         .int(
             "log.flush.start.offset.checkpoint.interval.ms", 60_000, valid: .atLeast(0),
             "How often the log start offsets are written down."),

@@ -1,0 +1,214 @@
+"""Slow or stalled disks, links, name servers and log readers must give a slow cluster, never a stopped one."""
+
+import asyncio
+import contextlib
+import fcntl
+import os
+import signal
+import subprocess
+import threading
+import time
+import unittest
+import urllib.error
+import urllib.request
+
+from confluent_kafka import Producer
+
+from cluster import BINARY, Cluster
+
+FOREVER_MS = 600_000
+
+
+def probe(node, path):
+    """Returns the status and body of an HTTP probe."""
+    url = f"http://127.0.0.1:{node.cluster.http_port(node.number)}{path}"
+    try:
+        with urllib.request.urlopen(url, timeout=10) as response:
+            return response.status, response.read().decode()
+    except urllib.error.HTTPError as error:
+        return error.code, error.read().decode()
+
+
+def metric(node, name):
+    return sum(float(line.split()[-1]) for line in node.metrics().splitlines() if line.startswith(name))
+
+
+class DelayingProxy:
+    """Forwards TCP connections from each listening port to its target, and delays every byte."""
+
+    def __init__(self, targets, one_way_delay):
+        self.delay = one_way_delay
+        self.stopped = threading.Event()
+        self.thread = threading.Thread(target=asyncio.run, args=(self.serve(targets),), daemon=True)
+        self.thread.start()
+
+    async def serve(self, targets):
+        servers = [
+            await asyncio.start_server(lambda r, w, target=target: self.forward(r, w, target), "127.0.0.1", port)
+            for port, target in targets.items()]
+        await asyncio.to_thread(self.stopped.wait)
+        for server in servers:
+            server.close()
+
+    async def forward(self, reader, writer, target):
+        with contextlib.suppress(OSError, asyncio.CancelledError), contextlib.closing(writer):
+            target_reader, target_writer = await asyncio.open_connection("127.0.0.1", target)
+            with contextlib.closing(target_writer):
+                await asyncio.gather(self.copy(reader, target_writer), self.copy(target_reader, writer))
+
+    async def copy(self, reader, writer):
+        with contextlib.suppress(OSError), contextlib.closing(writer):
+            while data := await reader.read(1 << 20):
+                await asyncio.sleep(self.delay)
+                writer.write(data)
+
+    def stop(self):
+        self.stopped.set()
+        self.thread.join(10)
+
+
+class Slowness(unittest.TestCase):
+    def prepare(self, nodes, **settings):
+        """Creates a cluster whose nodes load slow_calls.c."""
+        self.cluster = Cluster(nodes, **settings)
+        self.addCleanup(self.cluster.stop)
+        library = os.path.join(self.cluster.directory, "slow_calls.so")
+        source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "slow_calls.c")
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
+        self.nodes = list(self.cluster.nodes.values())
+        for node in self.nodes:
+            node.prefix = ["env", f"LD_PRELOAD={library}", f"MARTLET_SLOW_CALLS={self.cluster.directory}"]
+
+    def slow_down(self, call, milliseconds):
+        path = os.path.join(self.cluster.directory, call)
+        with open(path + ".new", "w") as file:
+            file.write(str(milliseconds))
+        os.rename(path + ".new", path)
+
+    def speed_up(self, call):
+        os.remove(os.path.join(self.cluster.directory, call))
+
+    def wait_until(self, condition, description, timeout=90):
+        deadline = time.monotonic() + timeout
+        while not condition():
+            if time.monotonic() > deadline:
+                self.fail(f"timed out waiting until {description}\n" + "\n".join(n.tail(25) for n in self.nodes))
+            time.sleep(0.05)
+
+    def send(self, topic, partitions, acks="all"):
+        """Sends a record to each partition. Returns a function that waits for all acknowledgements."""
+        producer = Producer(
+            {"bootstrap.servers": self.cluster.bootstrap, "acks": acks, "message.timeout.ms": 90_000, "log_level": 0})
+        errors = []
+        for partition in range(partitions):
+            producer.produce(topic, b"x", partition=partition, on_delivery=lambda error, _: errors.append(error))
+
+        def wait():
+            producer.flush(100)
+            self.assertEqual(errors, [None] * partitions, "\n".join(node.tail(25) for node in self.nodes))
+        return wait
+
+    def test_cluster_recovers_without_a_restart_after_all_disks_stall(self):
+        self.prepare(3, log_flush_stall_ms=1000)
+        self.cluster.start()
+        self.cluster.create_topic("orders", 3)
+        self.send("orders", 3)()
+        self.slow_down("sync", FOREVER_MS)
+        wait_for_acknowledgements = self.send("orders", 3)
+        for node in self.nodes:
+            self.wait_until(lambda: "is stalled" in probe(node, "/ready")[1], "/ready reports the stall")
+            self.assertEqual(probe(node, "/ready")[0], 503)
+            self.assertEqual(probe(node, "/live")[0], 200)
+            self.assertGreater(metric(node, "martlet_stalled_log_directories"), 0)
+        self.speed_up("sync")
+        wait_for_acknowledgements()
+        for node in self.nodes:
+            node.wait_ready()
+            self.assertEqual(metric(node, "kafka_log_logmanager_offlinelogdirectorycount"), 0)
+
+    def test_node_is_not_live_after_its_only_log_directory_has_failed(self):
+        self.prepare(1, replica_high_watermark_checkpoint_interval_ms=200)
+        node = self.nodes[0]
+        node.write_config(metadata_log_dir=os.path.join(node.directory, "metadata"))
+        self.cluster.start()
+        os.rename(node.properties["log.dirs"], os.path.join(node.directory, "lost"))
+        self.wait_until(lambda: probe(node, "/live")[0] == 503, "/live reports the failure")
+        self.assertIn("all log directories have failed", probe(node, "/ready")[1])
+
+    def test_controller_is_elected_while_every_sync_is_slow(self):
+        self.prepare(3)
+        self.cluster.start()
+        self.cluster.create_topic("orders", 3)
+        self.send("orders", 3)()
+        self.slow_down("sync", 400)
+        self.wait_until(self.cluster.controller, "a controller is active")
+        self.cluster.nodes[self.cluster.controller() or 1].kill()
+        self.send("orders", 3)()
+        self.send("orders", 3, acks="1")()
+
+    def test_cluster_forms_with_a_slow_name_server_and_slow_links(self):
+        self.prepare(3)
+        proxy_ports = {n: self.cluster.controller_port(n) + 10 for n in self.cluster.nodes}
+        proxy = DelayingProxy({port: self.cluster.controller_port(n) for n, port in proxy_ports.items()}, 0.2)
+        self.addCleanup(proxy.stop)
+        for node in self.nodes:
+            node.write_config(
+                controller_quorum_voters=",".join(f"{n}@localhost:{port}" for n, port in proxy_ports.items()),
+                advertised_listeners=f"PLAINTEXT://127.0.0.1:{node.port},"
+                                     f"CONTROLLER://localhost:{proxy_ports[node.number]}")
+        self.slow_down("lookup", 2500)
+        self.cluster.start(timeout=120)
+        self.cluster.create_topic("orders", 3)
+        self.send("orders", 3)()
+
+    def test_heartbeats_and_probes_are_served_while_the_data_loops_are_blocked(self):
+        self.prepare(1)
+        node = self.nodes[0]
+        self.cluster.start()
+        self.cluster.create_topic("blocked", 64)
+        self.slow_down("write", FOREVER_MS)
+        wait_for_acknowledgements = self.send("blocked", 64)
+        # The controller writes a no-op record twice a second, so this waits for three sessions.
+        offset = "kafka_server_brokermetadatametrics_last_applied_record_offset"
+        end = metric(node, offset) + 12
+        self.wait_until(lambda: metric(node, offset) >= end, "the metadata log advances")
+        self.assertLess(metric(node, "kafka_server_brokertopicmetrics_messagesin"), 64, "no data loop is blocked")
+        self.assertEqual(probe(node, "/live")[0], 200)
+        self.assertNotIn("brokerFenced", node.tail(1000))
+        self.speed_up("write")
+        wait_for_acknowledgements()
+
+
+class BlockedLog(unittest.TestCase):
+    def setUp(self):
+        self.cluster = Cluster(1)
+        self.addCleanup(self.cluster.stop)
+        self.cluster.format()
+        self.node = self.cluster.nodes[1]
+        open(self.node.log, "w").close()
+        reading, writing = os.pipe()
+        self.pipe = os.fdopen(reading, "rb")
+        self.addCleanup(self.pipe.close)
+        os.write(writing, b"\n" * fcntl.fcntl(writing, fcntl.F_GETPIPE_SZ))
+        self.node.process = subprocess.Popen(
+            [BINARY, "server-start", self.node.config], stdout=writing, stderr=writing, start_new_session=True,
+            env=dict(os.environ, SWIFT_BACKTRACE="enable=no"))
+        os.close(writing)
+        self.node.wait_ready()
+
+    def test_node_serves_and_exits_while_standard_error_is_full(self):
+        self.cluster.create_topic("orders")
+        self.assertEqual(self.node.terminate(), 0)
+
+    def test_queued_lines_are_written_at_exit(self):
+        self.node.process.send_signal(signal.SIGTERM)
+        self.assertRegex(self.pipe.read().decode(), r"(?s) started .* stopped ")
+
+    def test_queued_lines_are_written_at_a_crash(self):
+        self.node.process.send_signal(signal.SIGILL)
+        self.assertIn(" started ", self.pipe.read().decode())
+        self.assertEqual(self.node.process.wait(30), -signal.SIGILL)
+
+
+if __name__ == "__main__":
+    unittest.main()
