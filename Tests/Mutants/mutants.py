@@ -50,6 +50,8 @@ class Mutant:
         self.patch = patch
         self.name = patch.stem if patch else "the tree itself"
         self.binary = WORK / "binaries" / (patch.stem if patch else "tree")
+        # A line such as "Seeds: --slow" selects another kind of seed than the default mix.
+        self.kind = re.findall(r"^Seeds: (--\w+)$", patch.read_text(), re.MULTILINE) if patch else []
         self.seed = None
         self.rule = ""
         # Every seed up to this one was passed.
@@ -122,7 +124,7 @@ class Notes:
             self.known = json.loads(FOUND.read_text())
 
     def key(self, mutant):
-        patch = mutant.patch.read_bytes() if mutant.patch else b""
+        patch = mutant.patch.read_bytes() if mutant.patch else " ".join(mutant.kind).encode()
         return hashlib.sha256(self.sources.encode() + patch).hexdigest()
 
     def recall(self, mutant):
@@ -162,7 +164,7 @@ def hunt(mutant, last, prefix, notes, clock):
     """Plays seeds from the first that is not known to pass, in one process, until one fails."""
     began = told = time.monotonic()
     environment = dict(os.environ, SWIFT_BACKTRACE="enable=yes,color=no,interactive=no,limit=16,threads=crashed")
-    command = [*prefix, str(mutant.binary), "--until-failure", f"{mutant.passed + 1}-{last}"]
+    command = [*prefix, str(mutant.binary), "--until-failure", *mutant.kind, f"{mutant.passed + 1}-{last}"]
     with open(WORK / f"{mutant.binary.name}.err", "w+") as errors:
         process = subprocess.Popen(
             command, stdout=subprocess.PIPE, stderr=errors, text=True, env=environment, start_new_session=True)
@@ -273,8 +275,17 @@ def hunt_all(mutants, last, order, prefix, notes, clock):
 
 def check_tree(mutants, last, prefix, notes, clock):
     """The tree without a mutant must pass the seeds that were needed. Whether it does."""
+    kinds = sorted({tuple(mutant.kind) for mutant in mutants})
+    return all([
+        check_tree_with([m for m in mutants if tuple(m.kind) == kind], last, prefix, notes, clock) for kind in kinds])
+
+
+def check_tree_with(mutants, last, prefix, notes, clock):
+    """Checks the unchanged tree with the seeds of mutants that all use the same kind of seed."""
     needed = max(mutant.seed or last for mutant in mutants)
     tree = Mutant(None)
+    tree.kind = mutants[0].kind
+    tree.name = " ".join([tree.name, *tree.kind])
     notes.recall(tree)
     try:
         if not tree.is_done(needed):

@@ -104,7 +104,6 @@ struct FailoverTests {
         cluster[3].disk.stall(for: .seconds(20))
         cluster.time.pass(.seconds(20))
         #expect(workload.history.acknowledgedCount > before + 500)
-        cluster[3].kill()
         end(cluster, workload)
     }
 

@@ -182,7 +182,7 @@ struct LeadershipPlayTests {
         stage.finish()
     }
 
-    /// A flush overdue by `log.flush.stall.ms`, 5 s, is an offline directory.
+    /// A flush overdue by `log.flush.stall.ms`, 5 s, fences the broker until the flush completes.
     @Test func `moves a leader whose disk hangs for ten seconds`() throws {
         let stage = Stage(241, .separate(controllers: 3, brokers: 3))
         let leader = try stage.leader()
@@ -194,8 +194,6 @@ struct LeadershipPlayTests {
         #expect(stage.acknowledgesMore(within: .seconds(2)))
         #expect(stage.workload.history.longestGap < .seconds(8))
         stage.cluster.time.pass(.seconds(4))
-        // What did not reach the disk in time is not trusted before a restart.
-        leader.kill()
         stage.finish()
     }
 
@@ -205,7 +203,6 @@ struct LeadershipPlayTests {
         let leader = try stage.leader()
         leader.disk.stall(for: .seconds(10))
         #expect(stage.acknowledgesMore(100, within: .seconds(10)))
-        leader.kill()
         stage.finish()
     }
 }

@@ -30,6 +30,9 @@ final class QuorumRules {
     /// Since when leaders run that others have replaced, each as far as it was awake.
     private var replaced: [Checker.Life: Awake] = [:]
 
+    /// The largest timeout extension of each leader since it was elected.
+    private var extensions: [Checker.Life: Duration] = [:]
+
     private struct Awake {
         var since: Instant
         var last: Instant
@@ -71,6 +74,8 @@ final class QuorumRules {
     }
 
     private func checkSteppedDown(_ facts: QuorumFacts, _ life: Checker.Life, _ now: Instant) {
+        let timeoutExtension = max(extensions[life] ?? .zero, facts.timeoutExtension)
+        extensions[life] = facts.isLeader ? timeoutExtension : nil
         guard facts.isLeader, let newest = leaders.keys.max(), newest > facts.term,
             !disks.isHanging(life.node)
         else {
@@ -83,7 +88,7 @@ final class QuorumRules {
         }
         awake.last = now
         replaced[life] = awake
-        guard now - awake.since > Self.steppingDownMax else { return }
+        guard now - awake.since > Self.steppingDownMax + timeoutExtension * 3 / 2 else { return }
         violations.report(
             .oldLeadersStepDown,
             "node \(life.node.rawValue) still leads term \(facts.term.rawValue), and term "

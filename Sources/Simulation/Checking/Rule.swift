@@ -137,6 +137,8 @@ public enum Rule: String, CaseIterable, Sendable {
     // The run.
     /// After the last fault everything serves again, in bounded time (R12, Q15).
     case comesBack
+    /// While all disks or all links are slow, the quorum keeps a leader and every partition accepts writes.
+    case slowClusterIsAvailable
     /// Nothing spins.
     case ends
     /// A node neither ends by itself nor gives up a log directory while nothing is wrong with its disk.

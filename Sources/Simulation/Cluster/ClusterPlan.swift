@@ -23,6 +23,9 @@ public struct ClusterPlan: Sendable {
     public var directoryCount = 1
     /// Each broker is in a rack of its own, and consumers read from the one in theirs (KIP-392).
     public var readsNearby = false
+    /// Controller listeners have their own event loop, as in a real process. Otherwise they share the data loops,
+    /// which keeps the histories of recorded seeds.
+    public var hasControllerListenerLoop = false
     /// Lines of `server.properties` for all nodes.
     public var settings: [String] = []
     /// Lines for nodes that are brokers only.

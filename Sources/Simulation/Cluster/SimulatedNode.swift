@@ -34,6 +34,7 @@ public final class SimulatedNode: @unchecked Sendable {
     /// Number of the present life, from 1.
     private var life = 0
     private var process: SimulatedProcess?
+    private let hasListenerLoop: Bool
     /// What ran in each life.
     private var servers: [(server: BrokerServer, loops: [SimulatedLoop])] = []
     /// The node serves clients.
@@ -46,6 +47,7 @@ public final class SimulatedNode: @unchecked Sendable {
         network: SimulatedNetwork, seed: UInt64, checker: Checker, timeline: Timeline
     ) {
         directories = plan.directories
+        hasListenerLoop = plan.hasControllerListenerLoop && member.role.isController
         id = member.id
         role = member.role
         self.configuration = configuration
@@ -153,7 +155,7 @@ public final class SimulatedNode: @unchecked Sendable {
         let process = SimulatedProcess(host: host, time: time, clock: clock)
         self.process = process
         disk.processStarts()
-        let loops = (0...Self.dataLoops).map { index in
+        let loops = (0...Self.dataLoops + (hasListenerLoop ? 1 : 0)).map { index in
             SimulatedLoop(process, number: loopNumber(index))
         }
         let dataLoops = Array(loops[..<Self.dataLoops])
@@ -162,7 +164,7 @@ public final class SimulatedNode: @unchecked Sendable {
             fileSystem: SimulatedFileSystem(disk, process),
             transport: SimulatedTransport(network, process),
             entropy: SimulatedEntropy(seed: entropy.next()), dataLoops: dataLoops,
-            metadataLoop: metadataLoop)
+            metadataLoop: metadataLoop, controllerListenerLoop: hasListenerLoop ? loops.last : nil)
         timeline.add("node \(id.rawValue) starts, life \(life)")
         do throws(StartError) {
             let server = try BrokerServer.start(

@@ -28,6 +28,8 @@ public final class SimulatedDisk: @unchecked Sendable {
     /// How long a sync takes, in microseconds; one in forty takes thirty times as long.
     public var syncLength = usualSyncLength
     private static let usualSyncLength = 60...600
+    /// Added to the length of every sync.
+    public var extraSyncLength = Duration.zero
     /// Syncs that began do not end before.
     public private(set) var stalledUntil = Instant.zero
     /// Writes find no room.
@@ -70,6 +72,7 @@ public final class SimulatedDisk: @unchecked Sendable {
         whenPowerFails = nil
         stalledUntil = min(stalledUntil, time.now)
         syncLength = Self.usualSyncLength
+        extraSyncLength = .zero
         isFull = false
         failsSyncs = false
         failingDirectories = []
@@ -204,7 +207,7 @@ public final class SimulatedDisk: @unchecked Sendable {
     /// How long a sync that begins now takes.
     func drawSyncLength() -> Duration {
         let length = time.microseconds(syncLength)
-        let whole = time.draw(0...39) == 0 ? length * 30 : length
+        let whole = (time.draw(0...39) == 0 ? length * 30 : length) + extraSyncLength
         // One that comes after others in the same work has waited with them.
         let present = time.now + time.lag
         return stalledUntil > present ? (stalledUntil - present) + whole : whole

@@ -26,7 +26,7 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
         process.atEnd { [weak self] in self?.queue = FlushQueue() }
     }
 
-    var busySince: Instant? { queue.busySince }
+    var busySince: Instant? { queue.blockedSince }
 
     func sync(
         _ files: [any File], paths: [SyncPath], on loop: any Loop,

@@ -47,6 +47,8 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     private var inFlight = 0
     private var inTransit: [Packet] = []
     private var lastArrival = Instant.zero
+    /// The period in which the peer receives a steady stream of bytes over a link with limited bandwidth.
+    var throttledTransfer = Instant.zero..<Instant.zero
     private var isFarewellLost = false
     /// Arrivals that a cut link has held up.
     private var heldUp = 0
@@ -106,7 +108,9 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
             guard phase == .connecting else { return }
             failLater(.timedOut, "Connection timed out")
         }
-        knock(at: address, again: .seconds(1))
+        let delay = network.quality(from: process.host, to: remoteHost)?.connectDelay ?? .zero
+        guard delay > .zero else { return knock(at: address, again: .seconds(1)) }
+        time.schedule(after: delay) { self.knock(at: address, again: .seconds(1)) }
     }
 
     private func knock(at address: SimulatedNetwork.Address, again pause: Duration) {
@@ -247,6 +251,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         lastArrival = max(
             lastArrival + .nanoseconds(1),
             time.now + time.lag + network.packetDelay(from: process.host, to: remoteHost))
+        if case .data(let bytes) = packet { lastArrival = throttle(bytes.count, from: lastArrival) }
         time.schedule(at: lastArrival) { self.arrive() }
     }
 

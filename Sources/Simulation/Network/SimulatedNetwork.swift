@@ -23,8 +23,17 @@ public final class SimulatedNetwork: @unchecked Sendable {
         public var extraDelay = Duration.zero
         /// One packet in so many is lost and sent again by the kernel; 0: none.
         public var lossOneIn = 0
+        /// Added to each connection attempt, for a slow name server and the TLS handshake.
+        public var connectDelay = Duration.zero
+        /// The bandwidth of each connection in bytes per second; 0 is unlimited.
+        public var bytesPerSecond = 0
 
-        public init(extraDelay: Duration = .zero, lossOneIn: Int = 0) {
+        public init(
+            extraDelay: Duration = .zero, lossOneIn: Int = 0, connectDelay: Duration = .zero,
+            bytesPerSecond: Int = 0
+        ) {
+            self.connectDelay = connectDelay
+            self.bytesPerSecond = bytesPerSecond
             self.extraDelay = extraDelay
             self.lossOneIn = lossOneIn
         }
@@ -83,6 +92,11 @@ public final class SimulatedNetwork: @unchecked Sendable {
             pause = pause * 2
         }
         return length
+    }
+
+    /// Returns the quality of a degraded link, or nil.
+    func quality(from: String, to: String) -> Quality? {
+        qualities.isEmpty ? nil : qualities[Link(from: from, to: to)]
     }
 
     /// A link becomes slow or lossy, until all links are healed.

@@ -30,6 +30,7 @@ public struct Play: Equatable, Sendable {
         case .groups: GroupRun(seed: seed, records: records)
         case .transactions: TransactionRun(seed: seed, records: records)
         case .shares: ShareRun(seed: seed, records: records)
+        case .slow: SlowRun(seed: seed, records: records)
         case .streams: GroupRun(seed: seed, .streams, records: records)
         }
     }

@@ -11,7 +11,7 @@ public struct SeedOrder: Equatable, Sendable {
 
     public static let usage = """
         usage: simulate [SEED | FIRST-LAST | regressions] [--faults | --groups | --transactions |
-                        --shares | --streams] [--timeline] [--twice] [--until-failure]
+                        --shares | --streams | --slow] [--timeline] [--twice] [--until-failure]
                         [--nodes N] [--seconds N]
 
         Plays seeds, 1-200 if none are named; `regressions` are those that ever failed. One line
@@ -26,6 +26,7 @@ public struct SeedOrder: Equatable, Sendable {
         --transactions   producers commit and abort
         --shares     consumers share records as members of a share group
         --streams    threads of an application share its tasks
+        --slow       all disks or all links are slow at once, and the cluster must stay available
         --timeline   show all that happened
         --twice      play each seed twice: the same history must come
         --until-failure  play no more once a seed has failed
@@ -50,7 +51,7 @@ public struct SeedOrder: Equatable, Sendable {
             case "--seconds":
                 guard let count = Self.number(words.popFirst(), in: 1...3_600) else { return nil }
                 size.faultTime = .seconds(count)
-            case "--faults", "--groups", "--transactions", "--shares", "--streams":
+            case "--faults", "--groups", "--transactions", "--shares", "--streams", "--slow":
                 kind = SeedKind(rawValue: word)
             case "--until-failure": endsAtFailure = true
             case "regressions": wantsRegressions = true

@@ -20,6 +20,7 @@ extension FaultRun: SeedRun {}
 extension GroupRun: SeedRun {}
 extension TransactionRun: SeedRun {}
 extension ShareRun: SeedRun {}
+extension SlowRun: SeedRun {}
 
 /// What a seed is a history of. The words are those of the command line.
 public enum SeedKind: String, Sendable {
@@ -29,6 +30,8 @@ public enum SeedKind: String, Sendable {
     case shares = "--shares"
     /// Only where it is asked for.
     case streams = "--streams"
+    /// All disks or all links are slow at once. Not part of the default mix.
+    case slow = "--slow"
 
     /// Of eight seeds one is of members of a group, one of transactions, and one of members of a share group.
     init(of seed: UInt64) {

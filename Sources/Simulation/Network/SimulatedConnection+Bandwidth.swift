@@ -1,0 +1,18 @@
+internal import Model
+
+extension SimulatedConnection {
+    /// Returns when the last byte of a packet arrives whose first byte arrives at `first`.
+    func throttle(_ byteCount: Int, from first: Instant) -> Instant {
+        guard let rate = network.quality(from: process.host, to: remoteHost)?.bytesPerSecond,
+            rate > 0
+        else { return first }
+        let last = first + Duration.seconds(byteCount) / rate
+        let isContinued = throttledTransfer.upperBound > time.now
+        throttledTransfer = (isContinued ? throttledTransfer.lowerBound : first)..<last
+        return last
+    }
+
+    func lastReceiveTime() -> Instant? {
+        isPeerReached && remote?.throttledTransfer.contains(time.now) == true ? time.now : nil
+    }
+}
