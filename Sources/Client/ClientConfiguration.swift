@@ -19,7 +19,7 @@ public struct ClientConfiguration: Hashable, Sendable {
     /// [`security.protocol` without SASL].
     public var credentials: ClientCredentials?
     /// Told to the server with each request [`client.id`].
-    public var clientID: String = "martlet"
+    public var clientID: Identifier = "martlet"
     /// How long an answer may take before its connection is given up [`request.timeout.ms`].
     public var requestTimeout: Duration = .seconds(30)
     /// How long an operation may take with all its attempts [`default.api.timeout.ms`].

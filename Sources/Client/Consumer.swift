@@ -187,7 +187,7 @@ extension Consumer {
     public var assignment: [TopicPartition] { get async { await onLoop { $0.driver.assignment } } }
 
     /// This member's id and its generation or member epoch; nil without a group.
-    public var membership: (memberID: String, epoch: Int32)? {
+    public var membership: (memberID: Identifier, epoch: Int32)? {
         get async { await onLoop { $0.driver.membership } }
     }
 

@@ -37,7 +37,7 @@ public struct ConsumerConfiguration: Hashable, Sendable {
     /// Whether asking for an unknown topic makes it [`allow.auto.create.topics`].
     public var createsTopics: Bool = true
     /// Where this client runs, for fetching from a near replica (KIP-392) [`client.rack`].
-    public var rack: String = ""
+    public var rack: Identifier = ""
     /// The group whose member this is, or under whose name it commits.
     public var group: GroupConfiguration?
 

@@ -1,4 +1,4 @@
-internal import Model
+public import Model
 
 /// How a consumer is a member of its group. Names in brackets are Kafka's.
 public struct GroupConfiguration: Hashable, Sendable {
@@ -11,7 +11,7 @@ public struct GroupConfiguration: Hashable, Sendable {
     }
 
     /// [`group.id`]
-    public var id: String
+    public var id: Identifier
     public var groupProtocol: GroupProtocol = .classic
     /// What this member can assign by, most wanted first [`partition.assignment.strategy`]. Partitions move
     /// without stopping the others only if all of these are cooperative.
@@ -19,7 +19,7 @@ public struct GroupConfiguration: Hashable, Sendable {
     /// The coordinator's assignor; nil: its default [`group.remote.assignor`].
     public var remoteAssignor: String?
     /// Makes the membership survive a restart within the session (KIP-345) [`group.instance.id`].
-    public var instanceID: String?
+    public var instanceID: Identifier?
     /// How long the coordinator waits for a heartbeat of a classic member [`session.timeout.ms`].
     public var sessionTimeout: Duration = .seconds(45)
     /// How often a classic member says that it lives [`heartbeat.interval.ms`].
@@ -35,7 +35,7 @@ public struct GroupConfiguration: Hashable, Sendable {
     /// How long `close` waits for the last commit and the goodbye.
     public var closeTimeout: Duration = .seconds(30)
 
-    public init(id: String) { self.id = id }
+    public init(id: Identifier) { self.id = id }
 }
 
 /// How a classic group shares its partitions out, by Kafka's names.

@@ -1,5 +1,5 @@
 public import Compression
-internal import Model
+public import Model
 
 /// When a record counts as written.
 public enum Acks: Int16, Hashable, Sendable {
@@ -39,7 +39,7 @@ public struct ProducerConfiguration: Hashable, Sendable {
 
     /// The records belong to transactions of this id, which somebody else begins and ends: nothing is sent before
     /// `ClientDriver.beginTransaction`.
-    public var transactionalID: String?
+    public var transactionalID: Identifier?
 
     public init() {}
 

@@ -4,7 +4,7 @@ public import Records
 
 /// A record to be written.
 public struct ProducerRecord: Hashable, Sendable {
-    public var topic: String
+    public var topic: Identifier
     /// Nil: by the key, or where the producer likes.
     public var partition: Int32?
     public var key: SharedBytes?
@@ -14,7 +14,7 @@ public struct ProducerRecord: Hashable, Sendable {
     public var timestamp: Timestamp?
 
     public init(
-        topic: String, partition: Int32? = nil, key: SharedBytes? = nil, value: SharedBytes?,
+        topic: Identifier, partition: Int32? = nil, key: SharedBytes? = nil, value: SharedBytes?,
         headers: [RecordHeader] = [], timestamp: Timestamp? = nil
     ) {
         self.topic = topic

@@ -1,4 +1,4 @@
-internal import Model
+public import Model
 
 /// How a share consumer reads (KIP-932). Names in brackets are Kafka's.
 public struct ShareConfiguration: Hashable, Sendable {
@@ -19,7 +19,7 @@ public struct ShareConfiguration: Hashable, Sendable {
     }
 
     /// [`group.id`]
-    public var groupID: String
+    public var groupID: Identifier
     public var acknowledgementMode: AcknowledgementMode = .implicit
     public var acquireMode: AcquireMode = .batchOptimized
     /// Most records of one poll [`max.poll.records`].
@@ -35,12 +35,12 @@ public struct ShareConfiguration: Hashable, Sendable {
     /// Whether asking for an unknown topic makes it [`allow.auto.create.topics`].
     public var createsTopics: Bool = true
     /// Where this client runs [`client.rack`].
-    public var rack: String = ""
+    public var rack: Identifier = ""
     /// How long the application may be busy between two polls before the group goes on without it
     /// [`max.poll.interval.ms`].
     public var maxPollInterval: Duration = .minutes(5)
     /// How long `close` waits for the last acknowledgements and the goodbye.
     public var closeTimeout: Duration = .seconds(30)
 
-    public init(groupID: String) { self.groupID = groupID }
+    public init(groupID: Identifier) { self.groupID = groupID }
 }

@@ -1,4 +1,4 @@
-internal import Model
+public import Model
 internal import Ports
 
 /// Reads records as a member of a share group (KIP-932): the members take records from the same partitions, each
@@ -25,7 +25,7 @@ public final class ShareConsumer: Sendable {
     /// thrown by `poll`.
     ///
     /// - Throws: `closed`.
-    public func subscribe(_ topics: [String]) async throws(ClientError) {
+    public func subscribe(_ topics: [Identifier]) async throws(ClientError) {
         try await wish { driver throws(ClientError) in try driver.subscribeShared(topics) }
     }
 

@@ -1,11 +1,11 @@
-internal import Model
+public import Model
 
 /// Which topics a member of a group reads.
 public enum Subscription: Hashable, Sendable {
-    case topics([String])
+    case topics([Identifier])
     /// Every topic whose whole name matches; new ones join by themselves. Under the protocol `consumer` the
     /// coordinator matches, by RE2.
-    case pattern(String)
+    case pattern(Identifier)
 }
 
 /// A subscription in use.
@@ -19,15 +19,15 @@ struct SubscribedTopics {
         case .topics(let names):
             self.subscription = .topics(Set(names).sorted())
             regex = nil
-        case .pattern(let text):
+        case .pattern(let pattern):
             self.subscription = subscription
-            do { regex = try Regex(text) } catch { throw .invalidPattern(text) }
+            do { regex = try Regex(pattern.text) } catch { throw .invalidPattern(pattern.text) }
         }
     }
 
     /// The topics as far as the layout tells, ascending. Topics that are named count even if they are not
     /// known yet; internal topics match no pattern.
-    func names(_ metadata: MetadataCache) -> [String] {
+    func names(_ metadata: MetadataCache) -> [Identifier] {
         guard let regex else {
             guard case .topics(let names) = subscription else { return [] }
             return names
@@ -35,7 +35,7 @@ struct SubscribedTopics {
         return metadata.topics.values.filter { topic in
             guard !topic.isInternal else { return false }
             // A pattern whose evaluation fails matches nothing.
-            do { return try regex.wholeMatch(in: topic.name) != nil } catch { return false }
+            do { return try regex.wholeMatch(in: topic.name.text) != nil } catch { return false }
         }.map(\.name).sorted()
     }
 }

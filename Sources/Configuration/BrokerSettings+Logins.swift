@@ -23,7 +23,7 @@ extension BrokerSettings {
     /// What the login module of a mechanism is told on a listener; nil if there is none, or none that can be read.
     public func loginOptions(
         of listener: String, by mechanism: SASLMechanism
-    ) -> [String: String]? {
+    ) -> [Identifier: String]? {
         guard let text = text("sasl.jaas.config", of: listener, by: mechanism) else { return nil }
         do throws(LoginModule.ParseError) {
             return try LoginModule(parsing: text).options
@@ -33,11 +33,11 @@ extension BrokerSettings {
     }
 
     /// The users of PLAIN on a listener, each with the password: `user_ann="secret"`.
-    public func passwords(of listener: String) -> [String: String] {
-        var passwords: [String: String] = [:]
+    public func passwords(of listener: String) -> [Identifier: String] {
+        var passwords: [Identifier: String] = [:]
         for (option, value) in loginOptions(of: listener, by: .plain) ?? [:]
         where option.hasPrefix("user_") {
-            passwords[String(option.dropFirst("user_".count))] = value
+            passwords[Identifier(String(decoding: option.utf8.dropFirst("user_".count), as: UTF8.self))] = value
         }
         return passwords
     }

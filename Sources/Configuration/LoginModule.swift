@@ -1,10 +1,12 @@
+public import Model
+
 /// What `sasl.jaas.config` says: the one entry of a JAAS configuration, as Java's login has it.
 ///
 ///     org.apache.kafka.common.security.plain.PlainLoginModule required username="ann" password="secret";
 public struct LoginModule: Hashable, Sendable {
     /// Without its package.
     public let name: String
-    public let options: [String: String]
+    public let options: [Identifier: String]
 
     /// What is wrong with a text. It never repeats any of it, for passwords stand there.
     public enum ParseError: Error, Hashable, Sendable, CustomStringConvertible {
@@ -38,9 +40,9 @@ public struct LoginModule: Hashable, Sendable {
         guard let name = parser.word() else { throw .noModule }
         let flags = ["required", "requisite", "sufficient", "optional"]
         guard let flag = parser.word(), flags.contains(flag.lowercased()) else { throw .noFlag }
-        var options: [String: String] = [:]
+        var options: [Identifier: String] = [:]
         while let option = parser.word() {
-            options[option] = try parser.value(of: option)
+            options[Identifier(option)] = try parser.value(of: option)
         }
         guard parser.take(";") else { throw .noSemicolon }
         self.name = name.split(separator: ".").last.map { String($0) } ?? name

@@ -88,7 +88,7 @@ extension NodeConfiguration.Draft {
     /// The options of a login module; nil, and refused, if the text is wrong. Nothing of it is repeated.
     private mutating func options(
         of listener: String, by mechanism: SASLMechanism
-    ) -> [String: String]? {
+    ) -> [Identifier: String]? {
         guard let text = settings.text("sasl.jaas.config", of: listener, by: mechanism) else {
             return [:]
         }
@@ -178,7 +178,7 @@ extension NodeConfiguration.Draft {
         }
         guard let options = options(of: listener, by: mechanism) else { return }
         guard mechanism != .oauthBearer else { return checkOwnToken(on: listener, options) }
-        for option in ["username", "password"] where options[option, default: ""].isEmpty {
+        for option in ["username", "password"] where options[Identifier(option), default: ""].isEmpty {
             refuse(
                 jaasName(listener, mechanism),
                 allowed: "with \(option)=\"…\", by which this node logs in at others")
@@ -186,7 +186,7 @@ extension NodeConfiguration.Draft {
         }
     }
 
-    private mutating func checkOwnToken(on listener: String, _ options: [String: String]) {
+    private mutating func checkOwnToken(on listener: String, _ options: [Identifier: String]) {
         let setting = "sasl.oauthbearer.token.endpoint.url"
         let source = settings.text(setting, of: listener, by: .oauthBearer) ?? ""
         guard !source.hasPrefix("file:///") else { return }

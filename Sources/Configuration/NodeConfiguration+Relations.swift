@@ -85,7 +85,7 @@ extension NodeConfiguration.Draft {
         }
         let isOpen = settings.flag("allow.everyone.if.no.acl.found")
         let superUsers = NodeConfiguration.principals(in: settings.text("super.users") ?? "")
-        if let wrong = superUsers.first(where: { !$0.contains(":") }) {
+        if let wrong = superUsers.first(where: { !$0.utf8.contains(UInt8(ascii: ":")) }) {
             refuse(
                 "super.users", allowed: "names like User:ann, separated by semicolons; not \(wrong)"
             )
@@ -102,8 +102,8 @@ extension NodeConfiguration.Draft {
     }
 
     /// Who this node is to others, by the listeners over which nodes speak, as far as the configuration tells.
-    private var nodePrincipals: [(listener: String, principal: String)] {
-        var found: [(listener: String, principal: String)] = []
+    private var nodePrincipals: [(listener: String, principal: Identifier)] {
+        var found: [(listener: String, principal: Identifier)] = []
         for listener in nodeListeners {
             switch securityProtocols[listener] {
             case .plaintext: found.append((listener, AccessRule.anonymous))

@@ -1,9 +1,9 @@
-internal import Model
+public import Model
 
 /// The settings most rooms ask for, with their units. The others are read by name from `settings`.
 extension NodeConfiguration {
     /// Rack of this broker, for placement and for reading nearby.
-    public var rack: String? { settings.text("broker.rack") }
+    public var rack: Identifier? { settings.text("broker.rack").map(Identifier.init) }
 
     /// The value of `replica.selector.class` that sends consumers to a replica of their rack (KIP-392).
     static let rackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
@@ -15,12 +15,12 @@ extension NodeConfiguration {
     /// The one authorizer there is.
     static let standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
     /// Who may do everything, as `User:ann`.
-    public var superUsers: Set<String> {
+    public var superUsers: Set<Identifier> {
         Self.principals(in: settings.text("super.users") ?? "")
     }
     /// Names separated by semicolons, as those of certificates have commas.
-    static func principals(in text: String) -> Set<String> {
-        Set(text.split(separator: ";").map { String($0).trimmed }.filter { !$0.isEmpty })
+    static func principals(in text: String) -> Set<Identifier> {
+        Set(text.split(separator: ";").map { Identifier(String($0).trimmed) }.filter { !$0.isEmpty })
     }
 
     // Quorum.

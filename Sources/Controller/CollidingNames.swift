@@ -1,12 +1,13 @@
 internal import Metadata
+internal import Model
 
 /// Names of topics that metrics could not tell apart, as they write `.` as `_`. Made once for a request, and
 /// only if one of its names may collide.
 struct CollidingNames {
-    private var byNormalized: [[UInt8]: String]?
+    private var byNormalized: [[UInt8]: Identifier]?
 
     /// The topic whose name a new one called `name` would collide with.
-    mutating func collision(of name: String, in image: MetadataImage) -> String? {
+    mutating func collision(of name: Identifier, in image: MetadataImage) -> Identifier? {
         guard TopicName.mayCollide(name) else { return nil }
         var names = byNormalized ?? [:]
         if byNormalized == nil {
@@ -20,7 +21,7 @@ struct CollidingNames {
     }
 
     /// A topic was made.
-    mutating func made(_ name: String) {
+    mutating func made(_ name: Identifier) {
         guard TopicName.mayCollide(name) else { return }
         byNormalized?[TopicName.normalized(name)] = name
     }

@@ -78,13 +78,13 @@ extension Controller {
         if rule.name.isEmpty { return "Resource name should not be empty" }
         if rule.kind == .cluster, rule.name != AccessResourceKind.clusterName {
             return "The only valid name for the CLUSTER resource is "
-                + AccessResourceKind.clusterName
+                + AccessResourceKind.clusterName.text
         }
         if rule.host.isEmpty { return "Host pattern cannot be null or empty" }
-        if rule.host.contains("/"), AddressRange(rule.host) == nil {
+        if rule.host.text.contains("/"), AddressRange(rule.host.text) == nil {
             return "Invalid host pattern: \(rule.host) is no network such as 10.0.0.0/8"
         }
-        let parts = rule.principal.split(separator: ":", maxSplits: 1)
+        let parts = rule.principal.utf8.split(separator: UInt8(ascii: ":"), maxSplits: 1)
         guard parts.count == 2 else {
             return "Could not parse principal from `\(rule.principal)` (no colon is present "
                 + "separating the principal type from the principal name)"

@@ -106,7 +106,7 @@ extension Controller {
             }
         case .broker:
             guard !resource.name.isEmpty else { return }
-            guard let number = Int32(resource.name) else {
+            guard let number = Int32(resource.name.text) else {
                 throw ControllerError(.invalidRequest, "Invalid broker name \(resource.name)")
             }
             guard draft.image.broker(BrokerID(number)) != nil else {
@@ -261,7 +261,7 @@ extension Controller {
 extension Draft {
     /// Forgets who is eligible in one topic, or in all. Where nobody is in sync nothing can have been committed since
     /// they were, so there all stay, the last known leader too: else nobody could ever lead again.
-    mutating func clearEligible(in name: String? = nil) {
+    mutating func clearEligible(in name: Identifier? = nil) {
         let before = image
         var record = ClearElrRecord()
         record.topicName = name ?? ""

@@ -78,7 +78,7 @@ extension Controller {
         // Connections are counted by addresses in digits, so that a limit on a name would bound nobody. One that
         // is there already can be removed.
         if isAddress, let name = alteration.entity.first?.name,
-            !InternetAddress.isInDigits(name),
+            !InternetAddress.isInDigits(name.text),
             alteration.limits.contains(where: { $0.value != nil })
         {
             throw ControllerError(.invalidRequest, "\(name) is not an IP address in digits.")

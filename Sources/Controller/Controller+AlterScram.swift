@@ -1,7 +1,7 @@
 internal import Bytes
 public import InternalRecords
 public import Metadata
-internal import Model
+public import Model
 
 /// A change of one credential (KIP-554).
 public enum ScramAlteration: Sendable {
@@ -36,10 +36,10 @@ extension Controller {
     /// the first thing that was wrong.
     public mutating func alterScramCredentials(
         _ alterations: [ScramAlteration]
-    ) -> ControllerResult<[(user: String, error: ControllerError?)]> {
+    ) -> ControllerResult<[(user: Identifier, error: ControllerError?)]> {
         var draft = draft
         let named = Occurrences(alterations.map(\.key))
-        var errors: [String: ControllerError] = [:]
+        var errors: [Identifier: ControllerError] = [:]
         for alteration in alterations where errors[alteration.key.user] == nil {
             do throws(ControllerError) {
                 if named.isRepeated(alteration.key) {

@@ -4,13 +4,13 @@ public import Model
 
 /// A topic that is to have more partitions.
 public struct PartitionGrowth: Sendable {
-    public var topic: String
+    public var topic: Identifier
     /// Partitions it shall have in all.
     public var count: Int32
     /// Replicas of each added partition, given by hand; nil to have them placed.
     public var assignments: [[BrokerID]]?
 
-    public init(topic: String, count: Int32, assignments: [[BrokerID]]? = nil) {
+    public init(topic: Identifier, count: Int32, assignments: [[BrokerID]]? = nil) {
         self.topic = topic
         self.count = count
         self.assignments = assignments

@@ -1,7 +1,7 @@
 internal import Configuration
 internal import InternalRecords
 internal import Metadata
-internal import Model
+public import Model
 
 extension Controller {
     /// Makes topics, each for itself: one that is refused does not hold back the others.
@@ -12,14 +12,14 @@ extension Controller {
     ///   - isVisible: Whether an error message may name an existing topic to this client.
     public mutating func createTopics(
         _ topics: [NewTopic], validateOnly: Bool, isWithinQuota: (Int) -> Bool = { _ in true },
-        isVisible: (String) -> Bool = { _ in true }
+        isVisible: (Identifier) -> Bool = { _ in true }
     ) -> ControllerResult<[TopicResult<CreatedTopic>]> {
         var draft = draft
         var placer = ReplicaPlacer(image.allBrokers, chance: &chance)
         let named = Occurrences(topics.map(\.name))
         var names = CollidingNames()
         var results: [TopicResult<CreatedTopic>] = []
-        var refused: Set<String> = []
+        var refused: Set<Identifier> = []
         for topic in topics {
             // A name that stands there several times is answered once.
             guard !named.isRepeated(topic.name) || refused.insert(topic.name).inserted else {
@@ -104,8 +104,8 @@ extension Controller {
 
 extension Controller {
     private func checkName(
-        _ name: String, _ names: inout CollidingNames, _ draft: Draft,
-        _ isVisible: (String) -> Bool
+        _ name: Identifier, _ names: inout CollidingNames, _ draft: Draft,
+        _ isVisible: (Identifier) -> Bool
     ) throws(ControllerError) {
         if let fault = TopicName.fault(in: name) {
             throw ControllerError(.invalidTopicException, fault)
@@ -262,7 +262,7 @@ extension Controller {
 }
 
 extension ConfigRecord {
-    init(_ kind: ConfigResourceKind, _ resource: String, _ name: String, _ value: String?) {
+    init(_ kind: ConfigResourceKind, _ resource: Identifier, _ name: String, _ value: String?) {
         self.init()
         resourceType = kind.rawValue
         resourceName = resource

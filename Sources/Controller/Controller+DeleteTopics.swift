@@ -5,17 +5,17 @@ public import Model
 
 /// A topic meant by name or by id.
 public enum TopicSelector: Hashable, Sendable {
-    case name(String)
+    case name(Identifier)
     case id(TopicID)
 }
 
 /// What became of one topic to be deleted; name and id as far as they are known.
 public struct TopicDeletion: Sendable {
-    public let name: String?
+    public let name: Identifier?
     public let id: TopicID
     public let error: ControllerError?
 
-    public init(name: String?, id: TopicID, error: ControllerError?) {
+    public init(name: Identifier?, id: TopicID, error: ControllerError?) {
         self.name = name
         self.id = id
         self.error = error
@@ -34,7 +34,7 @@ extension Controller {
     ///   - isAllowed: whether who asks may delete the topic of that name.
     ///   - isWithinQuota: whether who asks may delete so many partitions more (KIP-599).
     public func deleteTopics(
-        _ topics: [TopicSelector], isAllowed: (String) -> Bool = { _ in true },
+        _ topics: [TopicSelector], isAllowed: (Identifier) -> Bool = { _ in true },
         isWithinQuota: (Int) -> Bool = { _ in true }
     ) throws(ControllerError) -> ControllerResult<[TopicDeletion]> {
         guard broker.flag("delete.topic.enable") else {
@@ -61,7 +61,7 @@ extension Controller {
 
     /// Who may not delete a topic does not learn what it is called, nor whether a name is taken.
     private func refusal(
-        of reference: TopicSelector, _ isAllowed: (String) -> Bool
+        of reference: TopicSelector, _ isAllowed: (Identifier) -> Bool
     ) -> TopicDeletion? {
         let error = ControllerError(.topicAuthorizationFailed)
         switch reference {

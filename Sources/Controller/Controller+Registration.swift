@@ -10,7 +10,7 @@ public struct BrokerEnrollment: Sendable {
     public var incarnationID: UUID
     public var endpoints: [Endpoint]
     public var features: [FeatureRange]
-    public var rack: String?
+    public var rack: Identifier?
     /// Ids of all directories it can use.
     public var directories: [DirectoryID]
     /// The epoch it had before it stopped, if its directories hold what it had then.
@@ -18,7 +18,7 @@ public struct BrokerEnrollment: Sendable {
 
     public init(
         broker: BrokerID, clusterID: String, incarnationID: UUID, endpoints: [Endpoint],
-        features: [FeatureRange], rack: String?, directories: [DirectoryID],
+        features: [FeatureRange], rack: Identifier?, directories: [DirectoryID],
         previousEpoch: BrokerEpoch = .none
     ) {
         self.broker = broker

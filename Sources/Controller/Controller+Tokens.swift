@@ -6,17 +6,17 @@ public import Model
 /// A delegation token that somebody asks for (KIP-48, KIP-373). Who is named, is as `User:ann`.
 public struct NewToken: Sendable {
     /// Made up by the caller, who signs it.
-    public let id: String
+    public let id: Identifier
     /// Whose rights go with the token.
-    public let owner: String
-    public let requester: String
+    public let owner: Identifier
+    public let requester: Identifier
     /// Who may renew the token and end it beside its owner.
-    public let renewers: [String]
+    public let renewers: [Identifier]
     /// How long the token may be renewed; nil for as long as any.
     public let lifetime: Duration?
 
     public init(
-        id: String, owner: String, requester: String, renewers: [String] = [],
+        id: Identifier, owner: Identifier, requester: Identifier, renewers: [Identifier] = [],
         lifetime: Duration? = nil
     ) {
         self.id = id
@@ -61,7 +61,7 @@ extension Controller {
 
     /// Has a token live on for a while, nil for as long as it may without renewal. Answers with its new end.
     public func renewToken(
-        _ id: String?, by principal: String, for period: Duration?, at now: Timestamp
+        _ id: Identifier?, by principal: Identifier, for period: Duration?, at now: Timestamp
     ) throws(ControllerError) -> ControllerResult<Timestamp> {
         let token = try ownToken(id, of: principal, at: now)
         return prolonged(token, for: min(period ?? tokenPeriod, tokenPeriod), at: now)
@@ -69,7 +69,7 @@ extension Controller {
 
     /// Sets the end of a token, nil for now. Answers with it.
     public func expireToken(
-        _ id: String?, by principal: String, after period: Duration?, at now: Timestamp
+        _ id: Identifier?, by principal: Identifier, after period: Duration?, at now: Timestamp
     ) throws(ControllerError) -> ControllerResult<Timestamp> {
         let token = try ownToken(id, of: principal, at: now)
         if let period { return prolonged(token, for: period, at: now) }
@@ -109,7 +109,7 @@ extension Controller {
 
     /// The token of that id, if it is good and somebody may change it.
     private func ownToken(
-        _ id: String?, of principal: String, at now: Timestamp
+        _ id: Identifier?, of principal: Identifier, at now: Timestamp
     ) throws(ControllerError) -> DelegationTokenRecord {
         try requireTokens()
         guard let id, let token = image.delegationToken(id) else {
@@ -131,7 +131,7 @@ extension Controller {
         return ControllerResult([.delegationToken(record)], end)
     }
 
-    private func hasTooManyTokens(_ requester: String) -> Bool {
+    private func hasTooManyTokens(_ requester: Identifier) -> Bool {
         guard image.delegationTokenCount >= Self.tokensOfRequesterMax else { return false }
         let own = image.allDelegationTokens.count { $0.requester == requester }
         return own >= Self.tokensOfRequesterMax

@@ -183,7 +183,7 @@ extension Controller {
 
     private mutating func refreshSettings() {
         var own = settings.broker
-        let id = String(settings.nodeID.rawValue)
+        let id = Identifier(node: settings.nodeID)
         // What the table refuses was checked when it was written, or comes from another version: not set.
         _ = own.replaceDynamic(
             clusterDefault: image.dictionary(of: ConfigResource(.broker, "")),

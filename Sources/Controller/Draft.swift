@@ -32,7 +32,7 @@ struct Draft {
     }
 
     /// What holds for changes of the topic's partitions.
-    func rules(for topic: String) -> PartitionRules {
+    func rules(for topic: Identifier) -> PartitionRules {
         let own = image.config("min.insync.replicas", of: ConfigResource(.topic, topic))
         return PartitionRules(
             metadataVersion: image.metadataVersion,
@@ -41,7 +41,7 @@ struct Draft {
     }
 
     /// Whether the topic prefers a leader that may lack records to none.
-    func allowsUncleanElection(in topic: String) -> Bool {
+    func allowsUncleanElection(in topic: Identifier) -> Bool {
         let own = image.config(
             "unclean.leader.election.enable", of: ConfigResource(.topic, topic))
         return own.map { $0 == "true" } ?? defaults.allowsUncleanElection
@@ -49,7 +49,7 @@ struct Draft {
 
     /// Whether what `broker` acknowledged of the topic was on its disk: as the topic says, else the broker, whose
     /// own file comes last. This controller's file has no part in it.
-    func acknowledgesFromDisk(_ topic: String, on broker: BrokerRegistration) -> Bool {
+    func acknowledgesFromDisk(_ topic: Identifier, on broker: BrokerRegistration) -> Bool {
         let name = "log.flush.before.ack"
         let told =
             image.config("flush.before.ack", of: ConfigResource(.topic, topic))
@@ -72,7 +72,7 @@ struct Draft {
     ///
     /// - Parameter leaving: a broker that may not lead whatever its registration says.
     func change(
-        of partition: PartitionImage, _ key: PartitionKey, in topic: String,
+        of partition: PartitionImage, _ key: PartitionKey, in topic: Identifier,
         without leaving: BrokerID? = nil
     ) -> PartitionChange {
         let acceptable = partition.replicas.filter {

@@ -5,7 +5,7 @@ public import Model
 
 /// A topic to be made.
 public struct NewTopic: Sendable {
-    public var name: String
+    public var name: Identifier
     /// -1 for the cluster's default.
     public var partitions: Int32
     /// -1 for the cluster's default.
@@ -16,7 +16,7 @@ public struct NewTopic: Sendable {
     public var configs: [(name: String, value: String?)]
 
     public init(
-        name: String, partitions: Int32 = -1, replicationFactor: Int16 = -1,
+        name: Identifier, partitions: Int32 = -1, replicationFactor: Int16 = -1,
         assignments: [(partition: Int32, replicas: [BrokerID])] = [],
         configs: [(name: String, value: String?)] = []
     ) {
@@ -49,10 +49,10 @@ public struct CreatedTopic: Sendable {
 
 /// What became of one topic of a request.
 public struct TopicResult<Value: Sendable>: Sendable {
-    public let name: String
+    public let name: Identifier
     public let outcome: Result<Value, ControllerError>
 
-    public init(name: String, outcome: Result<Value, ControllerError>) {
+    public init(name: Identifier, outcome: Result<Value, ControllerError>) {
         self.name = name
         self.outcome = outcome
     }

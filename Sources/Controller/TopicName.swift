@@ -1,14 +1,16 @@
+public import Model
+
 /// What a topic may be called.
 public enum TopicName {
     /// Longest name, in characters: with a partition's number and a suffix it is a directory's name.
     public static let lengthMax = 249
 
     /// Why a name is refused; nil for a good one.
-    public static func fault(in name: String) -> String? {
+    public static func fault(in name: Identifier) -> String? {
         if name.isEmpty { return "Topic name is invalid: the empty string is not allowed" }
         if name == "." || name == ".." { return "Topic name is invalid: '\(name)' is not allowed" }
         if name.utf8.count > lengthMax {
-            return "Topic name is invalid: the length of '\(name.prefix(64))…' is longer than the "
+            return "Topic name is invalid: the length of '\(name.text.prefix(64))…' is longer than the "
                 + "max allowed length \(lengthMax)"
         }
         guard name.utf8.allSatisfy(isLegal) else {
@@ -29,12 +31,12 @@ public enum TopicName {
     }
 
     /// Whether metrics could not tell a name from others: they write `.` as `_`.
-    static func mayCollide(_ name: String) -> Bool {
+    static func mayCollide(_ name: Identifier) -> Bool {
         name.utf8.contains { $0 == UInt8(ascii: ".") || $0 == UInt8(ascii: "_") }
     }
 
     /// The name in which colliding names are equal.
-    static func normalized(_ name: String) -> [UInt8] {
+    static func normalized(_ name: Identifier) -> [UInt8] {
         name.utf8.map { $0 == UInt8(ascii: ".") ? UInt8(ascii: "_") : $0 }
     }
 }

@@ -11,14 +11,14 @@ public enum GroupEffect: Equatable, Sendable {
     /// in the same turn, and follow `then` once they are committed.
     case write([GroupRecord], by: OffsetProducer?, then: GroupWrite)
     /// Match the group's `patterns` with the names of all topics, away from the loop, and tell `resolved`.
-    case resolve(group: String)
+    case resolve(group: Identifier)
     /// Make the group's target away from the loop: `beginTarget`, at the end of the turn, tells how, and
     /// `targetMade` takes it.
-    case makeTarget(group: String)
+    case makeTarget(group: Identifier)
     /// Have share coordinators do something, and tell `statesChanged`.
     case changeStates(ShareStateTask)
     /// Tell of a rebalance that has ended.
-    case rebalanced(group: String, Rebalance)
+    case rebalanced(group: Identifier, Rebalance)
 }
 
 /// What follows a write that is committed.
@@ -29,9 +29,9 @@ public enum GroupWrite: Equatable, Sendable {
     /// Answer several requests likewise.
     case replies([GroupAnswer])
     /// The leader's assignment of a classic group is stored: hand it out.
-    case assignment(group: String, generation: Int32)
+    case assignment(group: Identifier, generation: Int32)
     /// A consumer group has become a classic one, whose members are to meet.
-    case downgraded(group: String)
+    case downgraded(group: Identifier)
     /// It is known what share coordinators are to do: have them do it.
     case shareStates(ShareStateTask)
 }
@@ -60,20 +60,20 @@ public enum GroupReply: Equatable, Sendable {
 public struct JoinReply: Equatable, Sendable {
     public var error = ErrorCode.none
     public var generation: Int32 = -1
-    public var protocolType: String?
-    public var protocolName: String?
-    public var leader = ""
+    public var protocolType: Identifier?
+    public var protocolName: Identifier?
+    public var leader: Identifier = ""
     public var skipsAssignment = false
-    public var memberID = ""
+    public var memberID: Identifier = ""
     /// For the leader only.
     public var members: [Member] = []
 
     public struct Member: Equatable, Sendable {
-        public let id: String
-        public let instanceID: String?
+        public let id: Identifier
+        public let instanceID: Identifier?
         public let metadata: SharedBytes
 
-        public init(id: String, instanceID: String?, metadata: SharedBytes) {
+        public init(id: Identifier, instanceID: Identifier?, metadata: SharedBytes) {
             self.id = id
             self.instanceID = instanceID
             self.metadata = metadata
@@ -82,7 +82,7 @@ public struct JoinReply: Equatable, Sendable {
 
     public init() {}
 
-    static func failure(_ error: ErrorCode, _ memberID: String) -> JoinReply {
+    static func failure(_ error: ErrorCode, _ memberID: Identifier) -> JoinReply {
         var reply = JoinReply()
         reply.error = error
         reply.memberID = memberID
@@ -93,8 +93,8 @@ public struct JoinReply: Equatable, Sendable {
 /// What a member is to consume.
 public struct SyncReply: Equatable, Sendable {
     public var error = ErrorCode.none
-    public var protocolType: String?
-    public var protocolName: String?
+    public var protocolType: Identifier?
+    public var protocolName: Identifier?
     public var assignment = SharedBytes.empty
 
     public init() {}

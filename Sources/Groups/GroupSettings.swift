@@ -1,5 +1,5 @@
 public import Configuration
-internal import Model
+public import Model
 
 /// The settings of a broker that its group coordinators go by.
 public struct GroupSettings: Equatable, Sendable {
@@ -125,7 +125,7 @@ public struct StreamsGroupSettings: Equatable, Sendable, TimeSettings {
     public var standbys = 0
     public var standbysMax = 2
     /// Names of the clients' tags by which the copies are spread.
-    public var tags: [String] = []
+    public var tags: [Identifier] = []
     /// How often members tell how far the state of their tasks is.
     public var offsetInterval = Duration.seconds(60)
     /// How many records a copy of a state may lack to count as complete.
@@ -141,7 +141,7 @@ public struct StreamsGroupSettings: Equatable, Sendable, TimeSettings {
         sizeMax = settings.int("group.streams.max.size")
         standbys = settings.int("group.streams.num.standby.replicas")
         standbysMax = settings.int("group.streams.max.standby.replicas")
-        tags = settings.list("group.streams.rack.aware.assignment.tags")
+        tags = settings.list("group.streams.rack.aware.assignment.tags").map(Identifier.init)
         offsetInterval = settings.duration("group.streams.task.offset.interval.ms")
         acceptableLag = Int64(settings.int("group.streams.acceptable.recovery.lag"))
         isEnabled = settings.list("group.coordinator.rebalance.protocols").contains("streams")

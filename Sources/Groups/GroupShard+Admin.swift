@@ -6,14 +6,14 @@ public import Model
 /// What admin clients ask.
 extension GroupShard {
     /// Whether there is anything of that name: a group, or offsets.
-    public func exists(_ group: String) -> Bool {
+    public func exists(_ group: Identifier) -> Bool {
         classic[group] != nil || consumers.has(group) || shares.has(group) || streams.has(group)
             || offsets.has(group)
     }
 
     /// DeleteGroups: an empty group ends, with all its offsets, or what share coordinators know of it.
     public mutating func delete(
-        _ group: String, _ ticket: Ticket, now: Instant, time: Timestamp
+        _ group: Identifier, _ ticket: Ticket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, turn in
             guard shard.exists(group), !shard.hasMembers(group) else {
@@ -34,7 +34,7 @@ extension GroupShard {
         }
     }
 
-    private func hasMembers(_ group: String) -> Bool {
+    private func hasMembers(_ group: Identifier) -> Bool {
         // Who was only given a member id is none, and gets another when it comes back with it.
         if let found = classic[group] { return found.phase != .empty }
         return !consumers.isEmpty(group) || !shares.isEmpty(group) || !streams.isEmpty(group)
@@ -58,13 +58,13 @@ extension GroupShard {
     }
 
     /// DescribeGroups: a classic group; nil if there is none of that name.
-    public func describeClassic(_ group: String) -> ClassicDescription? {
+    public func describeClassic(_ group: Identifier) -> ClassicDescription? {
         if let found = classic[group] { return ClassicDescription(found) }
         guard hasOnlyOffsets(group), offsets.has(group) else { return nil }
         return ClassicDescription(ClassicGroup(id: group))
     }
 
-    private func hasOnlyOffsets(_ group: String) -> Bool {
+    private func hasOnlyOffsets(_ group: Identifier) -> Bool {
         classic[group] == nil && !consumers.has(group) && !streams.has(group)
     }
 
@@ -100,8 +100,8 @@ public struct GroupListing: Equatable, Sendable {
     static let shareType = "share"
     static let streamsType = "streams"
 
-    public let id: String
-    public let protocolType: String
+    public let id: Identifier
+    public let protocolType: Identifier
     public let state: String
     public let type: String
 }
@@ -109,16 +109,16 @@ public struct GroupListing: Equatable, Sendable {
 /// A classic group as an admin client sees it.
 public struct ClassicDescription: Equatable, Sendable {
     public struct Member: Equatable, Sendable {
-        public let id: String
-        public let instanceID: String?
+        public let id: Identifier
+        public let instanceID: Identifier?
         public let client: GroupClient
         public let metadata: SharedBytes
         public let assignment: SharedBytes
     }
 
     public let state: String
-    public let protocolType: String
-    public let protocolName: String
+    public let protocolType: Identifier
+    public let protocolName: Identifier
     public let members: [Member]
 
     init(_ group: ClassicGroup) {

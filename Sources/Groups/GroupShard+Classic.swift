@@ -67,7 +67,7 @@ extension GroupShard {
 
     /// Heartbeat.
     public mutating func heartbeat(
-        _ groupID: String, _ claim: MemberClaim, _ ticket: Ticket, now: Instant, time: Timestamp
+        _ groupID: Identifier, _ claim: MemberClaim, _ ticket: Ticket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, turn in
             let error: ErrorCode
@@ -84,7 +84,7 @@ extension GroupShard {
 
     /// LeaveGroup.
     public mutating func leave(
-        _ groupID: String, _ members: [LeaveRequest], _ ticket: Ticket, now: Instant,
+        _ groupID: Identifier, _ members: [LeaveRequest], _ ticket: Ticket, now: Instant,
         time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, turn in
@@ -102,7 +102,7 @@ extension GroupShard {
     }
 
     /// A group that was begun by a request that led to nothing leaves no trace.
-    mutating func forgetIfUnused(_ groupID: String) {
+    mutating func forgetIfUnused(_ groupID: Identifier) {
         guard let group = classic[groupID], group.phase == .empty, group.generation == 0,
             group.protocolType == nil, group.pendingJoins.isEmpty,
             !offsets.has(groupID)

@@ -35,7 +35,7 @@ extension GroupShard {
         var draft = try draft(for: request, turn)
         let id =
             request.memberID.isEmpty
-            ? UUID.random { turn.random.next() }.description : request.memberID
+            ? Identifier(UUID.random { turn.random.next() }.description) : request.memberID
         let isReplaced = try admit(id, request, &draft, turn)
         if let old = classic[request.groupID] { upgraded(old, to: draft.group, &turn) }
         let before = draft.group.members[id]
@@ -153,7 +153,7 @@ extension GroupShard {
     /// Checks that the member may be who it says. Returns whether it takes the place of a static member, which `draft`
     /// then has handed over: of one that is away, or that spoke the classic protocol and does not say when it goes.
     private func admit(
-        _ id: String, _ request: ConsumerHeartbeat, _ draft: inout ConsumerDraft, _ turn: Turn
+        _ id: Identifier, _ request: ConsumerHeartbeat, _ draft: inout ConsumerDraft, _ turn: Turn
     ) throws(ConsumerFault) -> Bool {
         if let instance = request.instanceID,
             let known = draft.group.staticMembers[instance], known != id
@@ -219,7 +219,7 @@ extension GroupShard {
     /// Members are taken out, and their partitions are given to others; a group that only has members of the
     /// classic protocol left becomes a classic group.
     mutating func remove(
-        _ gone: [String], from group: ConsumerGroup, _ cause: Rebalance.Cause, _ turn: inout Turn,
+        _ gone: [Identifier], from group: ConsumerGroup, _ cause: Rebalance.Cause, _ turn: inout Turn,
         telling answer: (ticket: Ticket, reply: GroupReply)? = nil
     ) {
         if let records = downgrade(group, without: Set(gone), turn) {
@@ -241,7 +241,7 @@ extension GroupShard {
     // MARK: Rebalances
 
     mutating func finishIfStable(
-        _ group: ConsumerGroup, _ last: String, _ turn: inout Turn
+        _ group: ConsumerGroup, _ last: Identifier, _ turn: inout Turn
     ) {
         guard let done = consumers.closed(group, last, turn) else { return }
         turn.report(group.id, done)
@@ -250,7 +250,7 @@ extension GroupShard {
     /// The metadata has changed in a way that consumers may see: the named topics, or (nil) where any of them may
     /// be. Groups whose topics look different get a new target.
     public mutating func metadataChanged(
-        _ image: MetadataImage, topics: [String]?, now: Instant, time: Timestamp
+        _ image: MetadataImage, topics: [Identifier]?, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
         self.image = image
         return handle(now, time) { shard, turn in
@@ -274,7 +274,7 @@ extension GroupShard {
     }
 
     /// ConsumerGroupDescribe: a consumer group; nil if there is none of that name.
-    public func describeConsumer(_ group: String) -> ConsumerDescription? {
+    public func describeConsumer(_ group: Identifier) -> ConsumerDescription? {
         consumers.groups[group].map { ConsumerDescription($0, settings) }
     }
 }

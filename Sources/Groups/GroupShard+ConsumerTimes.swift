@@ -4,17 +4,17 @@ internal import Model
 /// The time that members of consumer groups have.
 extension GroupShard {
     /// A group's own times, or the broker's.
-    func times(of group: String) -> MemberTimes {
+    func times(of group: Identifier) -> MemberTimes {
         MemberTimes(of: group, image, settings.consumer)
     }
 
-    private func session(of member: ConsumerMember, in group: String) -> Duration {
+    private func session(of member: ConsumerMember, in group: Identifier) -> Duration {
         member.classic?.session ?? times(of: group).session
     }
 
     /// A member was heard of, and may have to give partitions up.
     mutating func keepTime(
-        of member: ConsumerMember, in group: String, _ turn: inout Turn
+        of member: ConsumerMember, in group: Identifier, _ turn: inout Turn
     ) {
         heard(from: member, in: group, &turn)
         if member.state == .unrevoked {
@@ -26,13 +26,13 @@ extension GroupShard {
 
     /// A member's session begins anew.
     mutating func heard(
-        from member: ConsumerMember, in group: String, _ turn: inout Turn
+        from member: ConsumerMember, in group: Identifier, _ turn: inout Turn
     ) {
         beginSession(of: member.id, in: group, lasting: session(of: member, in: group), &turn)
     }
 
     mutating func beginSession(
-        of member: String, in group: String, lasting length: Duration, _ turn: inout Turn
+        of member: Identifier, in group: Identifier, lasting length: Duration, _ turn: inout Turn
     ) {
         let key = ConsumerMemberKey(group: group, member: member)
         if let due = consumers.sessions.heard(key, at: turn.now, lasting: length) {
@@ -41,7 +41,7 @@ extension GroupShard {
     }
 
     /// A member has been told to do something, and has its rebalance time-out for it.
-    mutating func mustAct(_ member: ConsumerMember, in group: String, _ turn: inout Turn) {
+    mutating func mustAct(_ member: ConsumerMember, in group: Identifier, _ turn: inout Turn) {
         let key = ConsumerMemberKey(group: group, member: member.id)
         if let due = consumers.sessions.mustAct(
             key, epoch: member.epoch, by: turn.now + member.rebalance)
@@ -51,7 +51,7 @@ extension GroupShard {
     }
 
     mutating func consumerSessionTimedOut(
-        _ group: String, _ memberID: String, at due: Instant, _ turn: inout Turn
+        _ group: Identifier, _ memberID: Identifier, at due: Instant, _ turn: inout Turn
     ) {
         guard let found = consumers.groups[group], let member = found.members[memberID] else {
             return
@@ -70,7 +70,7 @@ extension GroupShard {
     }
 
     mutating func consumerTaskTimedOut(
-        _ group: String, _ memberID: String, _ turn: inout Turn
+        _ group: Identifier, _ memberID: Identifier, _ turn: inout Turn
     ) {
         let key = ConsumerMemberKey(group: group, member: memberID)
         guard let found = consumers.groups[group], let member = found.members[memberID],
@@ -81,7 +81,7 @@ extension GroupShard {
     }
 
     /// The time between two targets is over: changes since the last one get theirs.
-    mutating func consumerTargetDue(_ group: String, _ turn: inout Turn) {
+    mutating func consumerTargetDue(_ group: Identifier, _ turn: inout Turn) {
         guard let found = consumers.groups[group] else { return }
         var draft = ConsumerDraft(found)
         draft.retargetIfDue(image, &turn)

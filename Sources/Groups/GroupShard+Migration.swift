@@ -36,7 +36,7 @@ extension GroupShard {
     /// The records by which a group that speaks the classic protocol only, but for `gone`, becomes a classic group;
     /// nil if it does not.
     func downgrade(
-        _ group: ConsumerGroup, without gone: Set<String>, _ turn: Turn
+        _ group: ConsumerGroup, without gone: Set<Identifier>, _ turn: Turn
     ) -> [GroupRecord]? {
         guard turn.settings.consumer.migration.allowsDowngrade, group.classicCount > 0,
             group.classicCount >= group.members.count - gone.count

@@ -33,7 +33,7 @@ extension GroupShard {
         }
         var draft = ConsumerDraft(group)
         let isReplaced: Bool
-        let id: String
+        let id: Identifier
         if let instance = request.instanceID {
             (id, isReplaced) = try claim(instance, request, &draft, &turn)
         } else if request.memberID.isEmpty {
@@ -65,9 +65,9 @@ extension GroupShard {
 
     /// A static member joins: under a new id if it does not say one.
     private func claim(
-        _ instance: String, _ request: JoinRequest, _ draft: inout ConsumerDraft,
+        _ instance: Identifier, _ request: JoinRequest, _ draft: inout ConsumerDraft,
         _ turn: inout Turn
-    ) throws(ConsumerFault) -> (id: String, isReplaced: Bool) {
+    ) throws(ConsumerFault) -> (id: Identifier, isReplaced: Bool) {
         guard request.memberID.isEmpty else {
             try draft.group.checkInstance(instance, is: request.memberID)
             return (request.memberID, false)
@@ -131,7 +131,7 @@ extension GroupShard {
     mutating func leaveConsumerGroup(
         _ group: ConsumerGroup, _ members: [LeaveRequest], _ ticket: Ticket, _ turn: inout Turn
     ) {
-        var gone: [String] = []
+        var gone: [Identifier] = []
         var reason: String?
         var codes: [ErrorCode] = []
         for request in members {
@@ -188,7 +188,7 @@ extension ConsumerMember {
 
 extension ConsumerGroup {
     /// Whether a member with these protocols could be in the group: all classic members must share one.
-    fileprivate func supports(_ type: String, _ protocols: [ClassicProtocol]) -> Bool {
+    fileprivate func supports(_ type: Identifier, _ protocols: [ClassicProtocol]) -> Bool {
         guard type == ClassicGroup.consumerType, !protocols.isEmpty else { return false }
         let others = members.values.compactMap { $0.classic?.protocols }
         return protocols.contains { mine in

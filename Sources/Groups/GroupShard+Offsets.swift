@@ -72,7 +72,7 @@ extension GroupShard {
     }
 
     private mutating func heard(
-        from member: String, in group: String, _ turn: inout Turn
+        from member: Identifier, in group: Identifier, _ turn: inout Turn
     ) {
         guard !member.isEmpty, let phase = classic[group]?.phase else { return }
         // While the assignment is awaited commits are refused, and those of nobody prove nothing.
@@ -82,7 +82,7 @@ extension GroupShard {
     /// OffsetFetch: where `group` stands; nil where it has not committed anything, or for another topic of the
     /// same name.
     public func offset(
-        of group: String, _ topic: String, _ topicID: TopicID?, _ partition: Int32
+        of group: Identifier, _ topic: Identifier, _ topicID: TopicID?, _ partition: Int32
     ) -> CommittedOffset? {
         guard let found = offsets.offset(of: group, topic, partition) else { return nil }
         if let topicID, found.topicID != .zero, found.topicID != topicID { return nil }
@@ -91,13 +91,13 @@ extension GroupShard {
 
     /// OffsetFetch for everything that a group has committed, in the order of topics and partitions.
     public func offsets(
-        of group: String
-    ) -> [(topic: String, partition: Int32, offset: CommittedOffset)] {
+        of group: Identifier
+    ) -> [(topic: Identifier, partition: Int32, offset: CommittedOffset)] {
         offsets.entries(of: group).map { ($0.key.topic, $0.key.partition, $0.value) }
     }
 
     /// Whether somebody who claims to be a member may read offsets; nil if so (KIP-848).
-    public func fault(ofFetch claim: MemberClaim, in group: String) -> ErrorCode? {
+    public func fault(ofFetch claim: MemberClaim, in group: Identifier) -> ErrorCode? {
         guard claim.generation >= 0 || !claim.memberID.isEmpty else { return nil }
         return consumers.fault(ofFetch: claim, in: group)
             ?? streams.fault(ofFetch: claim, in: group)
@@ -107,7 +107,7 @@ extension GroupShard {
 
     /// OffsetDelete.
     public mutating func deleteOffsets(
-        of group: String, _ partitions: [TopicPartition], _ ticket: Ticket, now: Instant,
+        of group: Identifier, _ partitions: [TopicPartition], _ ticket: Ticket, now: Instant,
         time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, turn in
@@ -143,7 +143,7 @@ extension GroupShard {
         }
     }
 
-    private func isSubscribed(_ group: String, to topic: String) -> Bool {
+    private func isSubscribed(_ group: Identifier, to topic: Identifier) -> Bool {
         if let classic = classic[group] {
             return classic.phase != .empty && classic.subscribedTopics?.contains(topic) != false
         }
@@ -152,7 +152,7 @@ extension GroupShard {
 
     /// Topics are gone: so are the offsets in them, and the states that share groups had of them.
     public mutating func topicsDeleted(
-        _ topics: [TopicID: String], now: Instant, time: Timestamp
+        _ topics: [TopicID: Identifier], now: Instant, time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, turn in
             shard.forgetStates(of: Set(topics.keys), &turn)
@@ -188,7 +188,7 @@ extension GroupShard {
 
     /// Since when an offset counts as unused; nil while it is in use.
     private func countsFrom(
-        _ group: String, _ topic: String, _ value: CommittedOffset
+        _ group: Identifier, _ topic: Identifier, _ value: CommittedOffset
     ) -> Timestamp? {
         if consumers.has(group) {
             return consumers.isSubscribed(group, to: topic) ? nil : value.committed
@@ -206,7 +206,7 @@ extension GroupShard {
         return value.committed
     }
 
-    private func tombstonesOfEmpty(_ group: String) -> [GroupRecord] {
+    private func tombstonesOfEmpty(_ group: Identifier) -> [GroupRecord] {
         if let found = classic[group] {
             let isOver = found.phase == .empty && found.pendingJoins.isEmpty
             return isOver ? [found.tombstone] : []
@@ -225,7 +225,7 @@ extension GroupShard {
     private static let recordOverhead = 300
 
     /// The number of a group's records in one batch. Each key repeats the group id, which may take 32 KB.
-    static func recordsPerBatch(of group: String) -> Int {
+    static func recordsPerBatch(of group: Identifier) -> Int {
         max(1, min(batchMax, batchBytes / (group.utf8.count + recordOverhead)))
     }
 

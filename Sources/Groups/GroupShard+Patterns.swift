@@ -5,7 +5,7 @@ public import Model
 /// Subscriptions by pattern (KIP-848): the names are matched away from the loop, and what was found is stored.
 extension GroupShard {
     /// Has the group's patterns matched, unless that goes on.
-    mutating func resolve(_ group: String, _ turn: inout Turn) {
+    mutating func resolve(_ group: Identifier, _ turn: inout Turn) {
         guard consumers.beginResolving(group) else { return }
         turn.resolve(group)
     }
@@ -24,8 +24,8 @@ extension GroupShard {
 
     /// The patterns of a group, when the household comes to match them, each with the addresses of who subscribes by
     /// it.
-    public func patterns(of group: String) -> [(pattern: String, hosts: Set<String>)] {
-        var hosts: [String: Set<String>] = [:]
+    public func patterns(of group: Identifier) -> [(pattern: Identifier, hosts: Set<Identifier>)] {
+        var hosts: [Identifier: Set<Identifier>] = [:]
         for member in (consumers.groups[group]?.members ?? [:]).values {
             if let pattern = member.pattern {
                 hosts[pattern, default: []].insert(member.client.host)
@@ -35,14 +35,14 @@ extension GroupShard {
     }
 
     /// Whether a group subscribes to a pattern already.
-    public func knows(_ pattern: String, in group: String) -> Bool {
+    public func knows(_ pattern: Identifier, in group: Identifier) -> Bool {
         consumers.groups[group]?.patterns[pattern] != nil
     }
 
     /// Patterns were matched with the names of the topics at an offset of the metadata. One that could not be is not
     /// among them, and stands for what it stood for.
     public mutating func resolved(
-        _ id: String, _ found: [(pattern: String, topics: [String])], version: Int64,
+        _ id: Identifier, _ found: [(pattern: Identifier, topics: [Identifier])], version: Int64,
         now: Instant, time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, turn in

@@ -91,7 +91,7 @@ extension GroupShard {
     ///
     /// - Parameter time: nil if the request may not begin one.
     func shareGroup(
-        _ id: String, beginningAt time: Timestamp?
+        _ id: Identifier, beginningAt time: Timestamp?
     ) throws(ConsumerFault) -> ShareGroup {
         if let group = shares.groups[id] { return group }
         guard !exists(id) else {
@@ -140,7 +140,7 @@ extension GroupShard {
 
     /// A member is taken out, and its partitions are given to others.
     private mutating func remove(
-        _ member: String, from group: ShareGroup, _ cause: Rebalance.Cause,
+        _ member: Identifier, from group: ShareGroup, _ cause: Rebalance.Cause,
         then: GroupWrite = .nothing, _ turn: inout Turn
     ) {
         var draft = ShareDraft(group)
@@ -152,7 +152,7 @@ extension GroupShard {
 
     /// Tells of a rebalance whose target is made with `draft`.
     mutating func reportRebalance(
-        _ draft: ShareGroup, _ cause: Rebalance.Cause, _ member: String, _ turn: inout Turn
+        _ draft: ShareGroup, _ cause: Rebalance.Cause, _ member: Identifier, _ turn: inout Turn
     ) {
         guard let done = shares.rebalanced(to: draft, cause, member, turn) else { return }
         turn.report(draft.id, done)
@@ -161,12 +161,12 @@ extension GroupShard {
     // MARK: Time
 
     /// A group's own times, or the broker's.
-    private func shareTimes(of group: String) -> MemberTimes {
+    private func shareTimes(of group: Identifier) -> MemberTimes {
         MemberTimes(of: group, image, settings.share)
     }
 
     private mutating func beginSession(
-        ofShare member: String, in group: String, _ turn: inout Turn
+        ofShare member: Identifier, in group: Identifier, _ turn: inout Turn
     ) {
         let key = ConsumerMemberKey(group: group, member: member)
         let length = shareTimes(of: group).session
@@ -176,7 +176,7 @@ extension GroupShard {
     }
 
     mutating func shareSessionTimedOut(
-        _ id: String, _ member: String, at due: Instant, _ turn: inout Turn
+        _ id: Identifier, _ member: Identifier, at due: Instant, _ turn: inout Turn
     ) {
         guard let group = shares.groups[id], group.members.contains(member) else { return }
         let verdict = shares.sessions.looked(
@@ -192,7 +192,7 @@ extension GroupShard {
     }
 
     /// The time between two targets is over: changes since the last one get theirs.
-    mutating func shareTargetDue(_ id: String, _ turn: inout Turn) {
+    mutating func shareTargetDue(_ id: Identifier, _ turn: inout Turn) {
         guard let group = shares.groups[id] else { return }
         var draft = ShareDraft(group)
         draft.retargetIfDue(image, &turn)
@@ -212,7 +212,7 @@ extension GroupShard {
     }
 
     /// The metadata has changed: what members subscribe to may have more partitions, or none any more.
-    mutating func refreshShares(topics: [String]?, _ turn: inout Turn) {
+    mutating func refreshShares(topics: [Identifier]?, _ turn: inout Turn) {
         for (id, group) in shares.groups.sorted(by: { $0.key < $1.key }) {
             let named = group.subscribedTopics.filter { topics?.contains($0) != false }
             guard !named.isEmpty else { continue }
@@ -230,7 +230,7 @@ extension GroupShard {
     }
 
     /// ShareGroupDescribe: a share group; nil if there is none of that name.
-    public func describeShare(_ group: String) -> ShareDescription? {
+    public func describeShare(_ group: Identifier) -> ShareDescription? {
         shares.groups[group].map(ShareDescription.init)
     }
 }

@@ -17,13 +17,13 @@ public struct ShareOffset: Equatable, Sendable {
 /// Where share groups begin to read, as admin clients see and change it.
 extension GroupShard {
     /// Partitions of which a group has a state; nil if there is no share group of that name.
-    public func initializedPartitions(of group: String) -> PartitionSet? {
+    public func initializedPartitions(of group: Identifier) -> PartitionSet? {
         shares.groups[group]?.states.initialized
     }
 
     /// AlterShareGroupOffsets: a group without members begins elsewhere. One that does not exist is begun.
     public mutating func alter(
-        _ id: String, to offsets: [ShareOffset], _ ticket: Ticket, now: Instant, time: Timestamp
+        _ id: Identifier, to offsets: [ShareOffset], _ ticket: Ticket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, turn in
             guard let group = shard.emptyShare(id, mayBegin: true, ticket, &turn) else { return }
@@ -54,7 +54,7 @@ extension GroupShard {
 
     /// DeleteShareGroupOffsets: a group without members forgets topics. They are answered in the order asked.
     public mutating func deleteOffsets(
-        ofShare id: String, _ topics: [String], _ ticket: Ticket, now: Instant, time: Timestamp
+        ofShare id: Identifier, _ topics: [Identifier], _ ticket: Ticket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, turn in
             guard let group = shard.emptyShare(id, mayBegin: false, ticket, &turn) else { return }
@@ -80,7 +80,7 @@ extension GroupShard {
     /// A group whose offsets may be changed; nil if the request was answered. While share coordinators have something
     /// else to do for the group, clients are told to ask again.
     private func emptyShare(
-        _ id: String, mayBegin: Bool, _ ticket: Ticket, _ turn: inout Turn
+        _ id: Identifier, mayBegin: Bool, _ ticket: Ticket, _ turn: inout Turn
     ) -> ShareGroup? {
         guard !id.isEmpty else {
             turn.reply(ticket, .error(.invalidGroupId))

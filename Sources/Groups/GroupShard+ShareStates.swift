@@ -10,7 +10,7 @@ public import Model
 extension GroupShard {
     /// What must be done before members can be given `topics`; nil if nothing must, or if it is being done.
     mutating func initialize(
-        topics: [String], of group: ShareGroup, _ turn: Turn
+        topics: [Identifier], of group: ShareGroup, _ turn: Turn
     ) -> (record: GroupRecord, task: ShareStateTask)? {
         let missing = group.partitionsWithoutState(of: topics, in: image)
             .subtracting(shares.beingChanged(for: group.id, at: turn.now))
@@ -138,7 +138,7 @@ extension GroupShard {
         turn.write([.share(ShareRecords.states(group.id, states))], then: .shareStates(task))
     }
 
-    private mutating func endShare(_ group: String, _ ticket: Ticket, _ turn: inout Turn) {
+    private mutating func endShare(_ group: Identifier, _ ticket: Ticket, _ turn: inout Turn) {
         let records = shares.tombstones(of: group)
         if records.isEmpty {
             turn.reply(ticket, .error(.groupIdNotFound))

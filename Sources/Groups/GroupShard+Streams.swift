@@ -176,7 +176,7 @@ extension GroupShard {
         return streamsTimes(of: group.id).timeToTarget(after: group.targetTime, at: turn.time)
     }
 
-    mutating func finishIfStable(_ group: StreamsGroup, _ last: String, _ turn: inout Turn) {
+    mutating func finishIfStable(_ group: StreamsGroup, _ last: Identifier, _ turn: inout Turn) {
         guard streams.open.isOpen(group.id), group.targetEpoch == group.epoch,
             ["Stable", "Empty", "NotReady"].contains(group.state),
             let done = streams.open.closed(
@@ -245,12 +245,12 @@ extension GroupShard {
     }
 
     /// The topics in the stored topology of a streams group. Empty if the group does not exist.
-    public func topics(ofStreams group: String) -> Set<String> {
+    public func topics(ofStreams group: Identifier) -> Set<Identifier> {
         streams.groups[group]?.topics ?? []
     }
 
     /// StreamsGroupDescribe: a streams group; nil if there is none of that name.
-    public func describeStreams(_ group: String) -> StreamsDescription? {
+    public func describeStreams(_ group: Identifier) -> StreamsDescription? {
         streams.groups[group].map { StreamsDescription($0, image) }
     }
 }

@@ -4,12 +4,12 @@ internal import Model
 /// The time that streams groups and their members have, and what becomes of them when topics change.
 extension GroupShard {
     /// A group's own times, or the broker's.
-    func streamsTimes(of group: String) -> MemberTimes {
+    func streamsTimes(of group: Identifier) -> MemberTimes {
         MemberTimes(of: group, image, settings.streams)
     }
 
     /// The first target of a group waits for more members, so that tasks with much state need not move at once.
-    mutating func delayFirstTarget(of group: String, _ turn: inout Turn) {
+    mutating func delayFirstTarget(of group: Identifier, _ turn: inout Turn) {
         let own = image.config(
             "streams.initial.rebalance.delay.ms", of: ConfigResource(.group, group))
         let delay =
@@ -21,7 +21,7 @@ extension GroupShard {
 
     /// A member was heard of, and may have to give tasks up.
     mutating func keepTime(
-        of member: StreamsMember, inStreams group: String, _ turn: inout Turn
+        of member: StreamsMember, inStreams group: Identifier, _ turn: inout Turn
     ) {
         let key = ConsumerMemberKey(group: group, member: member.id)
         let length = streamsTimes(of: group).session
@@ -40,7 +40,7 @@ extension GroupShard {
     }
 
     mutating func streamsSessionTimedOut(
-        _ id: String, _ memberID: String, at due: Instant, _ turn: inout Turn
+        _ id: Identifier, _ memberID: Identifier, at due: Instant, _ turn: inout Turn
     ) {
         guard let group = streams.groups[id], let member = group.members[memberID] else { return }
         let verdict = streams.sessions.looked(
@@ -56,7 +56,7 @@ extension GroupShard {
         }
     }
 
-    mutating func streamsTaskTimedOut(_ id: String, _ memberID: String, _ turn: inout Turn) {
+    mutating func streamsTaskTimedOut(_ id: Identifier, _ memberID: Identifier, _ turn: inout Turn) {
         let key = ConsumerMemberKey(group: id, member: memberID)
         guard let group = streams.groups[id], let member = group.members[memberID],
             streams.sessions.isLate(key, now: turn.now)
@@ -66,7 +66,7 @@ extension GroupShard {
     }
 
     /// The group has waited long enough for members, or between two targets: changes since the last one get theirs.
-    mutating func streamsTargetDue(_ id: String, _ turn: inout Turn) {
+    mutating func streamsTargetDue(_ id: Identifier, _ turn: inout Turn) {
         streams.endDelay(of: id, at: turn.now)
         guard let group = streams.groups[id], let plan = streams.plan(of: id, image, at: turn.now)
         else { return }
@@ -90,7 +90,7 @@ extension GroupShard {
     }
 
     /// The metadata has changed: topics of a topology may be there now, or have more partitions.
-    mutating func refreshStreams(topics: [String]?, _ turn: inout Turn) {
+    mutating func refreshStreams(topics: [Identifier]?, _ turn: inout Turn) {
         for id in streams.ids {
             guard let group = streams.groups[id],
                 topics?.contains(where: group.topics.contains) != false

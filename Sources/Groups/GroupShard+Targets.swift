@@ -8,7 +8,7 @@ public import Model
 extension GroupShard {
     /// The household comes to make the target of a group: what it takes; nil if there is nothing to do, or if
     /// one is being made.
-    public mutating func beginTarget(of group: String) -> TargetTask? {
+    public mutating func beginTarget(of group: Identifier) -> TargetTask? {
         consumers.beginTarget(of: group, image, settings)
             ?? streams.beginTarget(of: group, image, settings.streams)
     }

@@ -62,12 +62,12 @@ extension GroupShard {
     /// The marker of a transaction's end is in the log. Returns the groups that it had offsets of, in the order of
     /// their names.
     @discardableResult
-    public mutating func transactionEnded(_ producer: ProducerID, isCommit: Bool) -> [String] {
+    public mutating func transactionEnded(_ producer: ProducerID, isCommit: Bool) -> [Identifier] {
         offsets.ended(producer, isCommit: isCommit)
     }
 
     /// Whether a transaction that goes on may change where a group stands in a partition.
-    public func isUnstable(_ group: String, _ topic: String, _ partition: Int32) -> Bool {
+    public func isUnstable(_ group: Identifier, _ topic: Identifier, _ partition: Int32) -> Bool {
         offsets.isPending(group, topic, partition)
     }
 }

@@ -16,14 +16,14 @@ public struct GroupShard: Sendable {
     public var groupsMax = 200_000
 
     public var settings: GroupSettings
-    var classic: [String: ClassicGroup] = [:]
+    var classic: [Identifier: ClassicGroup] = [:]
     var consumers = ConsumerGroups()
     var shares = ShareGroups()
     var streams = StreamsGroups()
     /// The topics that consumers may subscribe to, as the household last said.
     public var image = MetadataImage()
     var offsets = OffsetTable()
-    private var histories: [String: RebalanceHistory] = [:]
+    private var histories: [Identifier: RebalanceHistory] = [:]
     var random: PRNG
     private var deadlines = DeadlineQueue<GroupTimer>()
 
@@ -55,7 +55,7 @@ public struct GroupShard: Sendable {
     }
 
     /// The last rebalances of a group, oldest first.
-    public func history(of group: String) -> [Rebalance] { histories[group]?.rebalances ?? [] }
+    public func history(of group: Identifier) -> [Rebalance] { histories[group]?.rebalances ?? [] }
 
     private mutating func replay(_ record: GroupRecord, in transaction: ProducerID?) {
         switch record {

@@ -22,7 +22,7 @@ struct MemberTimes {
     let assignmentInterval: Duration
 
     init<Settings: TimeSettings>(
-        of group: String, _ image: MetadataImage, _ settings: Settings
+        of group: Identifier, _ image: MetadataImage, _ settings: Settings
     ) {
         let overrides = image.config(of: ConfigResource(.group, group))
         func own(_ name: String, within bounds: ClosedRange<Duration>) -> Duration? {

@@ -40,12 +40,12 @@ public struct Rebalance: Equatable, Sendable {
 
     public let cause: Cause
     /// Who caused it, as far as it was a member; empty otherwise.
-    public let member: String
+    public let member: Identifier
     /// When it began.
     public let began: Timestamp
     public let took: Duration
     /// The member that the others waited for last; empty if nobody waited.
-    public let waitedFor: String
+    public let waitedFor: Identifier
     /// Whether `waitedFor` never came, and was removed.
     public let hasTimedOut: Bool
     /// The generation, or the group epoch, that it led to.
@@ -57,13 +57,13 @@ public struct Rebalance: Equatable, Sendable {
 /// A rebalance that goes on.
 struct OpenRebalance: Equatable, Sendable {
     let cause: Rebalance.Cause
-    let member: String
+    let member: Identifier
     let began: Timestamp
     let beganAt: Instant
-    var waitedFor = ""
+    var waitedFor: Identifier = ""
     var hasTimedOut = false
 
-    init(_ cause: Rebalance.Cause, _ member: String, _ turn: Turn) {
+    init(_ cause: Rebalance.Cause, _ member: Identifier, _ turn: Turn) {
         self.cause = cause
         self.member = member
         began = turn.time
@@ -79,14 +79,14 @@ struct OpenRebalance: Equatable, Sendable {
 
 /// The rebalances that go on, of groups whose members walk to their targets by themselves. Not stored.
 struct OpenRebalances: Sendable {
-    private var open: [String: OpenRebalance] = [:]
+    private var open: [Identifier: OpenRebalance] = [:]
 
-    func isOpen(_ group: String) -> Bool { open[group] != nil }
-    mutating func forget(_ group: String) { open[group] = nil }
+    func isOpen(_ group: Identifier) -> Bool { open[group] != nil }
+    mutating func forget(_ group: Identifier) { open[group] = nil }
 
     /// A rebalance begins, unless one goes on: then a member that is removed for its silence is whom it waited for.
     mutating func opened(
-        _ group: String, _ cause: Rebalance.Cause, _ member: String, _ turn: Turn
+        _ group: Identifier, _ cause: Rebalance.Cause, _ member: Identifier, _ turn: Turn
     ) {
         guard open[group] != nil else {
             open[group] = OpenRebalance(cause, member, turn)
@@ -99,7 +99,7 @@ struct OpenRebalances: Sendable {
 
     /// Every member has what it is to have; `last` is who got there last.
     mutating func closed(
-        _ group: String, generation: Int32, members: Int, _ last: String, _ turn: Turn
+        _ group: Identifier, generation: Int32, members: Int, _ last: Identifier, _ turn: Turn
     ) -> Rebalance? {
         guard var rebalance = open.removeValue(forKey: group) else { return nil }
         if !rebalance.hasTimedOut { rebalance.waitedFor = last }

@@ -33,13 +33,13 @@ struct Turn {
         effects.append(.write(records, by: producer, then: then))
     }
 
-    mutating func makeTarget(_ group: String) { effects.append(.makeTarget(group: group)) }
+    mutating func makeTarget(_ group: Identifier) { effects.append(.makeTarget(group: group)) }
 
     mutating func changeStates(_ task: ShareStateTask) { effects.append(.changeStates(task)) }
 
-    mutating func resolve(_ group: String) { effects.append(.resolve(group: group)) }
+    mutating func resolve(_ group: Identifier) { effects.append(.resolve(group: group)) }
 
-    mutating func report(_ group: String, _ rebalance: Rebalance) {
+    mutating func report(_ group: Identifier, _ rebalance: Rebalance) {
         effects.append(.rebalanced(group: group, rebalance))
     }
 
@@ -49,38 +49,38 @@ struct Turn {
     /// A member id that nobody has: what it begins with is for people to read.
     ///
     /// The prefix is truncated if necessary, so that the id fits in a protocol string.
-    mutating func memberID(after prefix: String) -> String {
+    mutating func memberID(after prefix: Identifier) -> Identifier {
         let suffix = "-" + UUID.random { random.next() }.hexText
-        return prefix.truncated(toBytes: Int(Int16.max) - suffix.utf8.count) + suffix
+        return Identifier(prefix.text.truncated(toBytes: Int(Int16.max) - suffix.utf8.count) + suffix)
     }
 }
 
 /// What the shard wants to be called about. A deadline that has moved since is noted beside its subject.
 enum GroupTimer: Hashable, Sendable {
     /// A classic group has waited long enough for members to join again.
-    case join(group: String)
+    case join(group: Identifier)
     /// A classic group has waited long enough for its members to ask for their assignments.
-    case sync(group: String)
+    case sync(group: Identifier)
     /// A member of a classic group has been silent for its session.
-    case session(group: String, member: String)
+    case session(group: Identifier, member: Identifier)
     /// Somebody was given a member id and did not come back with it.
-    case pending(group: String, member: String)
+    case pending(group: Identifier, member: Identifier)
     /// A member of a consumer group has been silent for its session.
-    case consumerSession(group: String, member: String)
+    case consumerSession(group: Identifier, member: Identifier)
     /// A member of a consumer group has had its time to do what it was told.
-    case consumerTask(group: String, member: String)
+    case consumerTask(group: Identifier, member: Identifier)
     /// The last target of a consumer group is old enough for another.
-    case consumerTarget(group: String)
+    case consumerTarget(group: Identifier)
     /// A member of a share group has been silent for its session.
-    case shareSession(group: String, member: String)
+    case shareSession(group: Identifier, member: Identifier)
     /// The last target of a share group is old enough for another.
-    case shareTarget(group: String)
+    case shareTarget(group: Identifier)
     /// A member of a streams group has been silent for its session.
-    case streamsSession(group: String, member: String)
+    case streamsSession(group: Identifier, member: Identifier)
     /// A member of a streams group has had its time to give tasks up.
-    case streamsTask(group: String, member: String)
+    case streamsTask(group: Identifier, member: Identifier)
     /// The last target of a streams group is old enough for another, or its first one has waited for members.
-    case streamsTarget(group: String)
+    case streamsTarget(group: Identifier)
     /// Subscriptions by pattern are matched anew.
     case patterns
     /// Offsets that nobody needs any more are looked for.

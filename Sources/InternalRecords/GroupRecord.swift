@@ -1,4 +1,5 @@
 public import Bytes
+public import Model
 public import Wire
 
 /// A record of `__consumer_offsets`: what a group coordinator stores. A missing value is a tombstone.
@@ -80,7 +81,7 @@ extension GroupRecord {
     }
 
     /// The group that the record is about.
-    public var groupID: String {
+    public var groupID: Identifier {
         switch self {
         case .offset(let key, _): key.group
         case .classicGroup(let key, _): key.group

@@ -1,4 +1,5 @@
 internal import Bytes
+public import Model
 internal import Wire
 
 /// What a coordinator stores of a share group (KIP-932). A missing value is a tombstone.
@@ -41,7 +42,7 @@ extension ShareGroupRecord {
     }
 
     /// The group that the record is about.
-    public var groupID: String {
+    public var groupID: Identifier {
         switch self {
         case .member(let key, _): key.groupID
         case .group(let key, _): key.groupID

@@ -13,11 +13,11 @@ public struct ShareStateRecord: Equatable, Sendable {
         case tombstone
     }
 
-    public var group: String
+    public var group: Identifier
     public var partition: PartitionKey
     public var content: Content
 
-    public init(_ group: String, _ partition: PartitionKey, _ content: Content) {
+    public init(_ group: Identifier, _ partition: PartitionKey, _ content: Content) {
         self.group = group
         self.partition = partition
         self.content = content

@@ -1,4 +1,5 @@
 internal import Bytes
+public import Model
 internal import Wire
 
 /// What a coordinator stores of a streams group (KIP-1071). A missing value is a tombstone.
@@ -43,7 +44,7 @@ extension StreamsGroupRecord {
     }
 
     /// The group that the record is about.
-    public var groupID: String {
+    public var groupID: Identifier {
         switch self {
         case .group(let key, _): key.groupID
         case .member(let key, _): key.groupID

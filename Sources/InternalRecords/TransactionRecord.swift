@@ -1,12 +1,13 @@
 public import Bytes
+public import Model
 public import Wire
 
 /// A record of `__transaction_state`: what a coordinator knows of a transactional id. A missing value is a tombstone.
 public struct TransactionRecord: Equatable, Sendable {
-    public var id: String
+    public var id: Identifier
     public var value: TransactionLogValue?
 
-    public init(_ id: String, _ value: TransactionLogValue?) {
+    public init(_ id: Identifier, _ value: TransactionLogValue?) {
         self.id = id
         self.value = value
     }

@@ -10,7 +10,7 @@ public struct BrokerRegistration: Equatable, Sendable {
     public var endpoints: [Endpoint]
     /// Sorted by name.
     public var features: [FeatureRange]
-    public var rack: String?
+    public var rack: Identifier?
     /// A fenced broker is in no ISR, leads nothing and is not shown to clients.
     public var isFenced: Bool
     public var isInControlledShutdown: Bool
@@ -23,7 +23,7 @@ public struct BrokerRegistration: Equatable, Sendable {
 
     public init(
         id: BrokerID, epoch: BrokerEpoch, incarnationID: UUID, endpoints: [Endpoint],
-        features: [FeatureRange], rack: String?, isFenced: Bool,
+        features: [FeatureRange], rack: Identifier?, isFenced: Bool,
         isInControlledShutdown: Bool = false, directories: [DirectoryID],
         cordonedDirectories: [DirectoryID]? = nil
     ) {

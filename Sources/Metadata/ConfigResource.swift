@@ -1,10 +1,12 @@
+public import Model
+
 /// What a dynamic setting is attached to.
 public struct ConfigResource: Hashable, Sendable, CustomStringConvertible {
     public let kind: ConfigResourceKind
     /// A topic's name, a broker's number, a group's name; empty for the default of all brokers.
-    public let name: String
+    public let name: Identifier
 
-    public init(_ kind: ConfigResourceKind, _ name: String) {
+    public init(_ kind: ConfigResourceKind, _ name: Identifier) {
         self.kind = kind
         self.name = name
     }

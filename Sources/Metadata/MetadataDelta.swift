@@ -71,7 +71,7 @@ public struct MetadataDelta: Sendable {
 
     /// A partition whose state changed.
     public struct PartitionChange: Equatable, Sendable {
-        public let topic: String
+        public let topic: Identifier
         public let key: PartitionKey
         /// Nil if the partition is new.
         public let before: PartitionImage?

@@ -4,7 +4,7 @@ public import Model
 /// a generic map asked from another room costs ten times as much.
 extension MetadataImage {
     /// The topic of that name.
-    public func topic(named name: String) -> TopicImage? {
+    public func topic(named name: Identifier) -> TopicImage? {
         guard let id = topicIDs[name] else { return nil }
         return topics[id]
     }
@@ -13,7 +13,7 @@ extension MetadataImage {
     public func topic(_ id: TopicID) -> TopicImage? { topics[id] }
 
     /// The id of the topic of that name.
-    public func topicID(named name: String) -> TopicID? { topicIDs[name] }
+    public func topicID(named name: Identifier) -> TopicID? { topicIDs[name] }
 
     /// The partition of that key.
     public func partition(_ key: PartitionKey) -> PartitionImage? {
@@ -27,7 +27,7 @@ extension MetadataImage {
 
     /// Visits all topics in the order of their names, from `start` on if it is given.
     public func forEachTopic<E: Error>(
-        from start: String? = nil, _ body: (TopicImage) throws(E) -> Void
+        from start: Identifier? = nil, _ body: (TopicImage) throws(E) -> Void
     ) throws(E) {
         for (_, id) in topicIDs.entries(from: start ?? "") {
             guard let topic = topics[id] else { preconditionFailure("each name has its topic") }

@@ -4,7 +4,7 @@ public import Model
 /// Delegation tokens (KIP-48): what they are worth is asked here, so that controller and brokers agree.
 extension MetadataImage {
     /// The token of that id, expired or not.
-    public func delegationToken(_ id: String) -> DelegationTokenRecord? { delegationTokens[id] }
+    public func delegationToken(_ id: Identifier) -> DelegationTokenRecord? { delegationTokens[id] }
 
     /// All tokens, in the order of their ids.
     public var allDelegationTokens: [DelegationTokenRecord] { delegationTokens.values }
@@ -20,12 +20,12 @@ extension DelegationTokenRecord {
 
     /// Whether somebody, as `User:ann`, may renew the token and end it: not so who has asked for it for another
     /// (KIP-373).
-    public func mayBeRenewed(by principal: String) -> Bool {
+    public func mayBeRenewed(by principal: Identifier) -> Bool {
         owner == principal || renewers.contains(principal)
     }
 
     /// Whether the token is somebody's business, who may see it for that.
-    public func concerns(_ principal: String) -> Bool {
+    public func concerns(_ principal: Identifier) -> Bool {
         requester == principal || mayBeRenewed(by: principal)
     }
 }

@@ -16,7 +16,7 @@ public struct MetadataImage: Equatable, Sendable {
 
     private struct Tables: Equatable, Sendable {
         var topics = PersistentMap<TopicID, TopicImage>()
-        var topicIDs = PersistentMap<String, TopicID>()
+        var topicIDs = PersistentMap<Identifier, TopicID>()
         var brokers = PersistentMap<BrokerID, BrokerRegistration>()
         var controllers = PersistentMap<BrokerID, ControllerRegistration>()
         var configs = PersistentMap<ConfigResource, PersistentMap<String, String>>()
@@ -25,7 +25,7 @@ public struct MetadataImage: Equatable, Sendable {
         var accessControl = PersistentMap<UUID, AccessControlEntryRecord>()
         var scramCredentials = PersistentMap<ScramKey, UserScramCredentialRecord>()
         var quotas = PersistentMap<QuotaEntity, PersistentMap<String, Double>>()
-        var delegationTokens = PersistentMap<String, DelegationTokenRecord>()
+        var delegationTokens = PersistentMap<Identifier, DelegationTokenRecord>()
         var position = MetadataPosition.start
     }
 
@@ -39,7 +39,7 @@ public struct MetadataImage: Equatable, Sendable {
         get { tables[0].topics }
         _modify { yield &tables[0].topics }
     }
-    public internal(set) var topicIDs: PersistentMap<String, TopicID> {
+    public internal(set) var topicIDs: PersistentMap<Identifier, TopicID> {
         get { tables[0].topicIDs }
         _modify { yield &tables[0].topicIDs }
     }
@@ -78,7 +78,7 @@ public struct MetadataImage: Equatable, Sendable {
         get { tables[0].quotas }
         _modify { yield &tables[0].quotas }
     }
-    public internal(set) var delegationTokens: PersistentMap<String, DelegationTokenRecord> {
+    public internal(set) var delegationTokens: PersistentMap<Identifier, DelegationTokenRecord> {
         get { tables[0].delegationTokens }
         _modify { yield &tables[0].delegationTokens }
     }

@@ -13,6 +13,7 @@ extension OrderedKey where Self: Comparable {
 }
 
 extension String: OrderedKey {}
+extension Identifier: OrderedKey {}
 extension Int32: OrderedKey {}
 extension BrokerID: OrderedKey {}
 

@@ -1,4 +1,5 @@
 public import InternalRecords
+public import Model
 
 /// What a quota bounds (KIP-13, 124, 599, 612), by the name that clients and records use.
 public enum QuotaLimit: String, CaseIterable, Sendable {
@@ -23,11 +24,11 @@ public enum QuotaLimit: String, CaseIterable, Sendable {
 /// Who shares a limit: what the entity that sets it names, with the default replaced by whom it is applied to.
 public struct QuotaShare: Hashable, Sendable {
     /// Nil: the clients of all users together.
-    public let user: String?
+    public let user: Identifier?
     /// Nil: all clients of the user together.
-    public let clientID: String?
+    public let clientID: Identifier?
 
-    public init(user: String?, clientID: String?) {
+    public init(user: Identifier?, clientID: Identifier?) {
         self.user = user
         self.clientID = clientID
     }
@@ -64,9 +65,9 @@ extension MetadataImage {
     /// The limit that holds for a client, and who shares it. The nearest entity with that limit counts: names go
     /// before defaults, users before client ids (KIP-55).
     public func quota(
-        _ limit: QuotaLimit, user: String, clientID: String
+        _ limit: QuotaLimit, user: Identifier, clientID: Identifier
     ) -> (value: Double, share: QuotaShare)? {
-        func value(_ user: String??, _ client: String??) -> Double? {
+        func value(_ user: Identifier??, _ client: Identifier??) -> Double? {
             var parts: [QuotaEntity.Part] = []
             if let user { parts.append(.init(type: QuotaEntity.user, name: user)) }
             if let client { parts.append(.init(type: QuotaEntity.clientID, name: client)) }
@@ -86,7 +87,7 @@ extension MetadataImage {
     }
 
     /// The limit that holds for an address.
-    public func quota(_ limit: QuotaLimit, address: String) -> Double? {
+    public func quota(_ limit: QuotaLimit, address: Identifier) -> Double? {
         for name in [address, nil] {
             let entity = QuotaEntity([.init(type: QuotaEntity.address, name: name)])
             if let value = quotas[entity]?[limit.rawValue] { return value }

@@ -3,9 +3,9 @@ public import Model
 /// Why a record of the metadata log cannot follow the image it is applied to. Such a log was not written by
 /// a correct controller, or not read in order: a node that meets one must not go on with a guess.
 public enum ReplayError: Error, Hashable, Sendable {
-    case topicExists(name: String, id: TopicID)
+    case topicExists(name: Identifier, id: TopicID)
     case unknownTopic(TopicID)
-    case unknownTopicName(String)
+    case unknownTopicName(Identifier)
     case unknownPartition(PartitionKey)
     case invalidPartitionNumber(PartitionKey)
     case unknownBroker(BrokerID)

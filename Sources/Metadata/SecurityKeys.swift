@@ -1,11 +1,13 @@
+public import Model
+
 /// Who a quota applies to: pairs of entity type and name, the name nil for the default (KIP-546).
 public struct QuotaEntity: Hashable, Sendable {
     /// One pair: `user`, `client-id` or `ip`, and whom.
     public struct Part: Hashable, Sendable {
         public let type: String
-        public let name: String?
+        public let name: Identifier?
 
-        public init(type: String, name: String?) {
+        public init(type: String, name: Identifier?) {
             self.type = type
             self.name = name
         }
@@ -32,11 +34,11 @@ extension QuotaEntity: OrderedKey {
 
 /// A user's credential for one SCRAM mechanism.
 public struct ScramKey: Hashable, Sendable {
-    public let user: String
+    public let user: Identifier
     /// 1 is SCRAM-SHA-256, 2 is SCRAM-SHA-512.
     public let mechanism: Int8
 
-    public init(user: String, mechanism: Int8) {
+    public init(user: Identifier, mechanism: Int8) {
         self.user = user
         self.mechanism = mechanism
     }

@@ -2,12 +2,12 @@ public import Model
 
 /// A topic and its partitions.
 public struct TopicImage: Equatable, Sendable {
-    public let name: String
+    public let name: Identifier
     public let id: TopicID
     /// By number; numbers are dense from 0 in every topic a controller made.
     public internal(set) var partitions = PersistentMap<Int32, PartitionImage>()
 
-    public init(name: String, id: TopicID) {
+    public init(name: Identifier, id: TopicID) {
         self.name = name
         self.id = id
     }

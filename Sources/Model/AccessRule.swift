@@ -9,7 +9,7 @@ public enum AccessResourceKind: Int8, CaseIterable, Sendable {
     case user = 7
 
     /// The one resource of the kind `cluster`.
-    public static let clusterName = "kafka-cluster"
+    public static let clusterName: Identifier = "kafka-cluster"
 }
 
 /// How the name of a rule's resource is meant (KIP-290).
@@ -52,18 +52,18 @@ public enum AccessPermission: Int8, CaseIterable, Sendable {
 /// One rule: who, from where, may or may not do what to which resources.
 public struct AccessRule: Hashable, Sendable {
     public let kind: AccessResourceKind
-    public let name: String
+    public let name: Identifier
     public let pattern: AccessPattern
     /// As `User:ann`; `User:*` is everybody.
-    public let principal: String
+    public let principal: Identifier
     /// The address of a client, or a network such as `10.0.0.0/8` (KIP-1276); `*` is every address.
-    public let host: String
+    public let host: Identifier
     public let operation: AccessOperation
     public let permission: AccessPermission
 
     public init(
-        _ permission: AccessPermission, _ principal: String, from host: String = "*",
-        _ operation: AccessOperation, on kind: AccessResourceKind, _ name: String,
+        _ permission: AccessPermission, _ principal: Identifier, from host: Identifier = "*",
+        _ operation: AccessOperation, on kind: AccessResourceKind, _ name: Identifier,
         pattern: AccessPattern = .literal
     ) {
         self.kind = kind
@@ -77,7 +77,7 @@ public struct AccessRule: Hashable, Sendable {
 
     /// A rule as it comes over the wire or out of a record; nil if a number in it is not known.
     public init?(
-        kind: Int8, name: String, pattern: Int8, principal: String, host: String, operation: Int8,
+        kind: Int8, name: Identifier, pattern: Int8, principal: Identifier, host: Identifier, operation: Int8,
         permission: Int8
     ) {
         guard let kind = AccessResourceKind(rawValue: kind),
@@ -92,10 +92,10 @@ public struct AccessRule: Hashable, Sendable {
     /// What the rule is about, in the order of lists.
     public struct Resource: Hashable, Comparable, Sendable {
         public let kind: AccessResourceKind
-        public let name: String
+        public let name: Identifier
         public let pattern: AccessPattern
 
-        public init(kind: AccessResourceKind, name: String, pattern: AccessPattern) {
+        public init(kind: AccessResourceKind, name: Identifier, pattern: AccessPattern) {
             self.kind = kind
             self.name = name
             self.pattern = pattern
@@ -110,26 +110,26 @@ public struct AccessRule: Hashable, Sendable {
     public var resource: Resource { Resource(kind: kind, name: name, pattern: pattern) }
 
     /// Stands for every name, principal or address.
-    public static let wildcard = "*"
+    public static let wildcard: Identifier = "*"
     /// Everybody.
-    public static let everybody = "User:*"
+    public static let everybody: Identifier = "User:*"
     /// Who connects without saying who he is.
-    public static let anonymous = "User:ANONYMOUS"
+    public static let anonymous: Identifier = "User:ANONYMOUS"
 }
 
 /// Which rules are meant. What is nil or `any` may be anything.
 public struct AccessFilter: Hashable, Sendable {
     public var kind: AccessResourceKind
-    public var name: String?
+    public var name: Identifier?
     public var pattern: AccessPattern
-    public var principal: String?
-    public var host: String?
+    public var principal: Identifier?
+    public var host: Identifier?
     public var operation: AccessOperation
     public var permission: AccessPermission
 
     public init(
-        kind: AccessResourceKind = .any, name: String? = nil, pattern: AccessPattern = .any,
-        principal: String? = nil, host: String? = nil, operation: AccessOperation = .any,
+        kind: AccessResourceKind = .any, name: Identifier? = nil, pattern: AccessPattern = .any,
+        principal: Identifier? = nil, host: Identifier? = nil, operation: AccessOperation = .any,
         permission: AccessPermission = .any
     ) {
         self.kind = kind
@@ -159,9 +159,9 @@ public struct AccessFilter: Hashable, Sendable {
 
 extension AccessRule {
     /// Whether the rule is about the resource of that name, if the kind is right.
-    public func covers(_ name: String) -> Bool {
+    public func covers(_ name: Identifier) -> Bool {
         switch pattern {
-        case .prefixed: name.utf8.starts(with: self.name.utf8)
+        case .prefixed: name.hasPrefix(self.name)
         case .literal: self.name == name || self.name == Self.wildcard
         case .any, .match: false
         }

@@ -1,10 +1,10 @@
 /// A partition by its topic's name.
 public struct TopicPartition: Hashable, Comparable, Sendable, CustomStringConvertible {
-    public let topic: String
+    public let topic: Identifier
     public let partition: Int32
 
     @inlinable
-    public init(_ topic: String, _ partition: Int32) {
+    public init(_ topic: Identifier, _ partition: Int32) {
         self.topic = topic
         self.partition = partition
     }

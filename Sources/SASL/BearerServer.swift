@@ -30,8 +30,8 @@ struct BearerServer: Sendable {
             refusal = LoginRefusal(told: told, cause: error.cause)
             return .challenge(SharedBytes(utf8: told))
         }
-        let name = identity.principal.dropFirst("User:".count)
-        guard authorizationID.isEmpty || authorizationID == name else {
+        let name = identity.principal.principalName
+        guard authorizationID.isEmpty || Identifier(authorizationID) == name else {
             throw .open(
                 "Authentication failed: Client requested an authorization id (\(authorizationID)) "
                     + "that is different from the token's principal name (\(name))")

@@ -28,7 +28,7 @@ public enum ClientCredentials: Hashable, Sendable {
     ///   - options: of the login module.
     ///   - token: what was given out for OAUTHBEARER; nil where the options describe an unsigned token.
     public init(
-        _ mechanism: SASLMechanism, options: [String: String], token: String? = nil
+        _ mechanism: SASLMechanism, options: [Identifier: String], token: String? = nil
     ) throws(Lack) {
         if mechanism == .oauthBearer {
             if let token {
@@ -74,14 +74,14 @@ public struct UnsignedToken: Hashable, Sendable {
     private var lists: [String: [String]] = [:]
     private var lifetime: Int64 = 3600
 
-    init(_ options: [String: String]) throws(ClientCredentials.Lack) {
+    init(_ options: [Identifier: String]) throws(ClientCredentials.Lack) {
         for (option, value) in options {
             if option.hasPrefix("unsecuredLoginStringClaim_") {
-                texts[String(option.dropFirst("unsecuredLoginStringClaim_".count))] = value
+                texts[String(option.text.dropFirst("unsecuredLoginStringClaim_".count))] = value
             } else if option.hasPrefix("unsecuredLoginListClaim_") {
                 // The first character separates the others.
                 let parts = value.first.map { value.dropFirst().split(separator: $0) } ?? []
-                lists[String(option.dropFirst("unsecuredLoginListClaim_".count))] =
+                lists[String(option.text.dropFirst("unsecuredLoginListClaim_".count))] =
                     parts.map { String($0) }
             } else if option == "unsecuredLoginLifetimeSeconds" {
                 guard let seconds = Int64(value), (1...1 << 32).contains(seconds) else {

@@ -25,7 +25,7 @@ public struct ClientLogin: Sendable {
     private static let renewalShare = 85
 
     private let mechanism: SASLMechanism
-    private let clientID: String
+    private let clientID: Identifier
     /// Of SaslAuthenticate.
     private let version: Int16
     private var exchange: ClientExchange
@@ -37,7 +37,7 @@ public struct ClientLogin: Sendable {
     ///   - offered: the versions that the server speaks of SaslAuthenticate; nil for none.
     ///   - nonce: what makes this login like no other: printable, without commas, and nobody can guess it.
     public init(
-        _ credentials: ClientCredentials, clientID: String, offered: ClosedRange<Int16>?,
+        _ credentials: ClientCredentials, clientID: Identifier, offered: ClosedRange<Int16>?,
         nonce: String, now: Timestamp
     ) throws(LoginFailure) {
         let known = SaslAuthenticateRequest.validVersions

@@ -1,18 +1,19 @@
 internal import Bytes
 internal import Cryptography
+internal import Model
 
 /// The server's half of PLAIN (RFC 4616): one message with name and password.
 enum PlainServer {
     static func identity(
-        in message: SharedBytes, _ passwords: [String: String]
+        in message: SharedBytes, _ passwords: [Identifier: String]
     ) throws(LoginRefusal) -> ProvenIdentity {
-        let text = String(decoding: message.array, as: UTF8.self)
-        let parts = text.split(separator: "\0", omittingEmptySubsequences: false)
+        let parts = message.array.split(separator: 0, omittingEmptySubsequences: false)
+            .map { String(decoding: $0, as: UTF8.self) }
         guard parts.count == 3 else {
             throw .open(
                 "Invalid SASL/PLAIN response: expected 3 tokens, got \(min(parts.count, 4))")
         }
-        let (user, password) = (String(parts[1]), SharedBytes(utf8: String(parts[2])))
+        let (user, password) = (Identifier(parts[1]), SharedBytes(utf8: parts[2]))
         guard !user.isEmpty else {
             throw .open("Authentication failed: username not specified")
         }
@@ -25,7 +26,7 @@ enum PlainServer {
         guard isRight, known != nil else {
             throw .open("Authentication failed for user \(user): Invalid username or password")
         }
-        guard parts[0].isEmpty || parts[0] == user else {
+        guard parts[0].isEmpty || Identifier(parts[0]) == user else {
             throw .open(
                 "Authentication failed for user \(user): Client requested an authorization id that "
                     + "is different from username")

@@ -5,13 +5,13 @@ public import Model
 /// Who somebody has proved to be.
 public struct ProvenIdentity: Hashable, Sendable {
     /// As `User:ann`.
-    public let principal: String
+    public let principal: Identifier
     /// From then on what he has shown is worth nothing.
     public let expiry: Timestamp?
     /// By a delegation token, which gives no right to tokens (KIP-48).
     public let isByToken: Bool
 
-    public init(principal: String, expiry: Timestamp? = nil, isByToken: Bool = false) {
+    public init(principal: Identifier, expiry: Timestamp? = nil, isByToken: Bool = false) {
         self.principal = principal
         self.expiry = expiry
         self.isByToken = isByToken
@@ -55,11 +55,11 @@ public struct ScramCredential: Sendable {
 /// Whose credential is asked for.
 public struct ScramName: Hashable, Sendable {
     /// A user's name, or the id of a delegation token.
-    public let name: String
+    public let name: Identifier
     public let mechanism: ScramMechanism
     public let isToken: Bool
 
-    public init(name: String, mechanism: ScramMechanism, isToken: Bool = false) {
+    public init(name: Identifier, mechanism: ScramMechanism, isToken: Bool = false) {
         self.name = name
         self.mechanism = mechanism
         self.isToken = isToken

@@ -34,13 +34,14 @@ struct ScramServer: Sendable {
         guard let first = ScramClientFirst(token) else {
             throw LoginRefusal(cause: "the client's first message is none of SCRAM")
         }
-        guard first.authorizationID.isEmpty || first.authorizationID == first.user else {
+        let user = Identifier(first.user)
+        guard first.authorizationID.isEmpty || Identifier(first.authorizationID) == user else {
             throw .open(
                 "Authentication failed: Client requested an authorization id that is different "
                     + "from username")
         }
         let credential = knowledge.credential(
-            ScramName(name: first.user, mechanism: mechanism, isToken: first.isToken))
+            ScramName(name: user, mechanism: mechanism, isToken: first.isToken))
         let answer = ScramServerFirst(
             nonce: first.nonce + nonce, salt: credential.salt, iterations: credential.iterations)
         challenge = Challenge(first: first, answer: answer, credential: credential)

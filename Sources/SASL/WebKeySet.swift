@@ -1,11 +1,12 @@
 internal import Bytes
 internal import Cryptography
+internal import Model
 internal import Wire
 
 /// The public keys of whoever gives out tokens (JWKS, RFC 7517 §5).
 public struct WebKeySet: Sendable {
     private struct Entry: Sendable {
-        let id: String?
+        let id: Identifier?
         let key: VerificationKey
     }
 
@@ -35,7 +36,7 @@ public struct WebKeySet: Sendable {
         }
         entries = keys.prefix(Self.countMax).compactMap { json in
             guard json["use"]?.string ?? "sig" == "sig" else { return nil }
-            return Self.key(json).map { Entry(id: json["kid"]?.string, key: $0) }
+            return Self.key(json).map { Entry(id: json["kid"]?.string.map(Identifier.init), key: $0) }
         }
         guard !entries.isEmpty else {
             throw ParseError(
@@ -61,7 +62,7 @@ public struct WebKeySet: Sendable {
     }
 
     /// The key that a token names. One that names none is of the only key that can have signed it.
-    func key(named id: String?, _ algorithm: VerificationKey.Algorithm) -> VerificationKey? {
+    func key(named id: Identifier?, _ algorithm: VerificationKey.Algorithm) -> VerificationKey? {
         let fitting = entries.filter { $0.key.algorithm == algorithm && (id == nil || $0.id == id) }
         return fitting.count == 1 ? fitting[0].key : nil
     }

@@ -1,6 +1,6 @@
 internal import Bytes
 internal import Cryptography
-internal import Model
+public import Model
 internal import Wire
 
 /// What a token must say to be taken.
@@ -8,9 +8,9 @@ public struct TokenRules: Hashable, Sendable {
     /// Tokens without a signature are taken, which anybody can write. For development (KIP-255).
     public var isUnsigned = false
     /// Who must have given it out; nil for anybody with a key.
-    public var issuer: String?
+    public var issuer: Identifier?
     /// Of whom it must name one; empty for any.
-    public var audiences: [String] = []
+    public var audiences: [Identifier] = []
     /// How far clocks may differ.
     public var clockSkew = Duration.seconds(30)
     /// Where the user's name stands.
@@ -18,7 +18,7 @@ public struct TokenRules: Hashable, Sendable {
     /// Where the scopes stand.
     public var scopeClaim = "scope"
     /// Scopes that it must have, all of them.
-    public var scopes: [String] = []
+    public var scopes: [Identifier] = []
 
     public init() {}
 }
@@ -26,7 +26,7 @@ public struct TokenRules: Hashable, Sendable {
 /// A JSON web token: claims that somebody has signed (RFC 7519, in the compact form of RFC 7515).
 struct WebToken {
     let algorithm: String
-    let keyID: String?
+    let keyID: Identifier?
     let claims: JSONValue
     let signed: SharedBytes
     let signature: SharedBytes
@@ -38,7 +38,7 @@ struct WebToken {
             let algorithm = header["alg"]?.string, let signature = SharedBytes(base64URL: parts[2])
         else { return nil }
         self.algorithm = algorithm
-        keyID = header["kid"]?.string
+        keyID = header["kid"]?.string.map(Identifier.init)
         self.claims = claims
         signed = SharedBytes(utf8: "\(parts[0]).\(parts[1])")
         self.signature = signature
@@ -59,15 +59,15 @@ struct WebToken {
     ) throws(LoginRefusal) -> ProvenIdentity {
         try checkSignature(rules, keys)
         let expiry = try checkTimes(rules, at: now)
-        if let issuer = rules.issuer, claims["iss"]?.string != issuer {
+        if let issuer = rules.issuer, claims["iss"]?.string.map(Identifier.init) != issuer {
             throw LoginRefusal(cause: "the token is not of the issuer \(issuer)")
         }
-        let audiences = Self.words(claims["aud"], separator: nil)
+        let audiences = Self.words(claims["aud"], separator: nil).map(Identifier.init)
         guard rules.audiences.isEmpty || rules.audiences.contains(where: audiences.contains) else {
             throw LoginRefusal(
                 cause: "the token is for none of \(rules.audiences.joined(separator: ", "))")
         }
-        let scopes = Self.words(claims[rules.scopeClaim], separator: " ")
+        let scopes = Self.words(claims[rules.scopeClaim], separator: " ").map(Identifier.init)
         guard rules.scopes.allSatisfy(scopes.contains) else {
             throw LoginRefusal(
                 cause: "the token has not all scopes of \(rules.scopes.joined(separator: ", "))")

@@ -9,11 +9,11 @@ public final class Authorizer: Sendable {
     /// What a node's configuration says beside the rules.
     public struct Settings: Equatable, Sendable {
         /// `super.users`: may do everything.
-        public let superUsers: Set<String>
+        public let superUsers: Set<Identifier>
         /// `allow.everyone.if.no.acl.found`.
         public let allowsWhatNoRuleNames: Bool
 
-        public init(superUsers: Set<String>, allowsWhatNoRuleNames: Bool) {
+        public init(superUsers: Set<Identifier>, allowsWhatNoRuleNames: Bool) {
             self.superUsers = superUsers
             self.allowsWhatNoRuleNames = allowsWhatNoRuleNames
         }
@@ -21,7 +21,7 @@ public final class Authorizer: Sendable {
 
     private struct Resource: Hashable {
         let kind: AccessResourceKind
-        let name: String
+        let name: Identifier
     }
 
     public let settings: Settings
@@ -32,7 +32,7 @@ public final class Authorizer: Sendable {
     /// The lengths that prefixes of a kind have, in bytes.
     private let prefixLengths: [AccessResourceKind: Set<Int>]
     /// The hosts of rules that are networks.
-    private let networks: [String: AddressRange]
+    private let networks: [Identifier: AddressRange]
 
     public init(_ settings: Settings, _ rules: [AccessRule]) {
         self.settings = settings
@@ -45,9 +45,9 @@ public final class Authorizer: Sendable {
         prefixLengths = Dictionary(grouping: prefixes, by: \.kind).mapValues {
             Set($0.map(\.name.utf8.count))
         }
-        let hosts = Set(rules.map(\.host)).filter { $0.contains("/") }
+        let hosts = Set(rules.map(\.host)).filter { $0.text.contains("/") }
         networks = Dictionary(
-            uniqueKeysWithValues: hosts.compactMap { host in AddressRange(host).map { (host, $0) } }
+            uniqueKeysWithValues: hosts.compactMap { host in AddressRange(host.text).map { (host, $0) } }
         )
     }
 
@@ -69,14 +69,14 @@ public final class Authorizer: Sendable {
     }
 
     /// Whether somebody may do everything, whatever the rules say.
-    public func isSuperUser(_ principal: String) -> Bool {
+    public func isSuperUser(_ principal: Identifier) -> Bool {
         settings.superUsers.contains(principal)
     }
 
     /// Whether somebody may do something to the resource of that name.
     public func allows(
-        _ principal: String, from host: String, to operation: AccessOperation,
-        _ kind: AccessResourceKind, _ name: String
+        _ principal: Identifier, from host: Identifier, to operation: AccessOperation,
+        _ kind: AccessResourceKind, _ name: Identifier
     ) -> Bool {
         guard !isSuperUser(principal) else { return true }
         guard isComplete else {
@@ -100,7 +100,7 @@ public final class Authorizer: Sendable {
 
     /// Whether somebody may do something to at least one resource of a kind, which need not exist yet.
     public func allowsSome(
-        _ principal: String, from host: String, to operation: AccessOperation,
+        _ principal: Identifier, from host: Identifier, to operation: AccessOperation,
         _ kind: AccessResourceKind
     ) -> Bool {
         // No resource has an empty name, so this is about what holds for every name.
@@ -114,21 +114,21 @@ public final class Authorizer: Sendable {
         }
     }
 
-    private func isAbout(_ rule: AccessRule, _ principal: String, _ host: String) -> Bool {
+    private func isAbout(_ rule: AccessRule, _ principal: Identifier, _ host: Identifier) -> Bool {
         guard rule.principal == principal || rule.principal == AccessRule.everybody else {
             return false
         }
         return rule.host == host || rule.host == AccessRule.wildcard
-            || networks[rule.host]?.contains(host) == true
+            || networks[rule.host]?.contains(host.text) == true
     }
 
     /// The rules about a resource, by what they name it.
-    private func rules(_ kind: AccessResourceKind, _ name: String) -> [[AccessRule]] {
+    private func rules(_ kind: AccessResourceKind, _ name: Identifier) -> [[AccessRule]] {
         let names = [name, AccessRule.wildcard]
         var found = names.compactMap { literal[Resource(kind: kind, name: $0)] }
         let bytes = name.utf8
         for length in prefixLengths[kind] ?? [] where length <= bytes.count {
-            let prefix = String(decoding: bytes.prefix(length), as: UTF8.self)
+            let prefix = Identifier(String(decoding: bytes.prefix(length), as: UTF8.self))
             if let rules = prefixed[Resource(kind: kind, name: prefix)] { found.append(rules) }
         }
         return found

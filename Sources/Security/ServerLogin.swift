@@ -177,7 +177,7 @@ public struct ServerLogin: Sendable {
     private func checkUnchanged(_ other: ProvenIdentity) throws(LoginRefusal) {
         guard let identity, identity.principal != other.principal else { return }
         let words = [identity, other].map {
-            $0.principal.split(separator: ":", maxSplits: 1).joined(separator: ".")
+            "\($0.principal.principalType).\($0.principal.principalName)"
         }
         let told =
             "Cannot change principals during re-authentication from \(words[0]): \(words[1])"

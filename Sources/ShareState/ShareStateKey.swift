@@ -2,27 +2,31 @@ public import Model
 
 /// A share partition: a partition as a share group consumes it.
 public struct ShareStateKey: Hashable, Comparable, Sendable, CustomStringConvertible {
-    public let group: String
+    public let group: Identifier
     public let partition: PartitionKey
 
-    public init(_ group: String, _ partition: PartitionKey) {
+    public init(_ group: Identifier, _ partition: PartitionKey) {
         self.group = group
         self.partition = partition
     }
 
     /// Reads what `description` writes; nil if it is anything else. The group's name may have colons.
-    public init?(_ text: String) {
-        let parts = text.split(separator: ":", omittingEmptySubsequences: false)
+    public init?(_ key: Identifier) {
+        let parts = key.utf8.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false)
+            .map { String(decoding: $0, as: UTF8.self) }
         guard parts.count >= 3, let number = Int32(parts[parts.count - 1]),
-            let topic = UUID(String(parts[parts.count - 2]))
+            let topic = UUID(parts[parts.count - 2])
         else { return nil }
         let group = parts.dropLast(2).joined(separator: ":")
         guard group.contains(where: { !$0.isWhitespace }) else { return nil }
-        self.init(group, PartitionKey(TopicID(topic), number))
+        self.init(Identifier(group), PartitionKey(TopicID(topic), number))
     }
 
     /// As Kafka spells it: it tells in which partition of `__share_group_state` the state lies.
     public var description: String { "\(group):\(partition.topicID):\(partition.partition)" }
+
+    /// The key under which FindCoordinator locates the share coordinator.
+    public var coordinatorKey: Identifier { Identifier(description) }
 
     /// Whether there can be such a partition.
     var isSound: Bool {

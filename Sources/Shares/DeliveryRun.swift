@@ -56,7 +56,7 @@ struct DeliveryRun: Equatable, Sendable {
 
 /// Who has records, and until when nobody else gets them.
 struct DeliveryLock: Equatable, Sendable {
-    let member: String
+    let member: Identifier
     var until: Instant
 }
 

@@ -2,7 +2,7 @@ public import Model
 
 /// What a member asks for.
 public struct ShareWish: Sendable {
-    public let member: String
+    public let member: Identifier
     /// Records at most. A batch of the log that begins below the limit is given whole, unless it is strict.
     public var recordsMax: Int
     /// Whether `recordsMax` holds to the record (KIP-1206, `record_limit`).
@@ -10,7 +10,7 @@ public struct ShareWish: Sendable {
     /// Records after which another range is told, for the member to acknowledge them apart.
     public let batchSize: Int
 
-    public init(member: String, recordsMax: Int, isStrict: Bool, batchSize: Int) {
+    public init(member: Identifier, recordsMax: Int, isStrict: Bool, batchSize: Int) {
         self.member = member
         self.recordsMax = recordsMax
         self.isStrict = isStrict

@@ -6,7 +6,7 @@ extension SharePartition {
     /// A member says what becomes of records. Answers whether that is all; else `ticket` is to be answered when the
     /// write has ended that stores it.
     public mutating func acknowledge(
-        _ words: ShareAcknowledgement, by member: String, _ ticket: Ticket, now: Instant
+        _ words: ShareAcknowledgement, by member: Identifier, _ ticket: Ticket, now: Instant
     ) throws(AcknowledgementRefusal) -> Bool {
         defer { assertInvariants() }
         if words.isRenewal, !settings.allowsRenewal { throw .renewalIsOff }
@@ -31,7 +31,7 @@ extension SharePartition {
 
     /// What lies below the start is over and done, whatever a member says of it.
     private func check(
-        _ range: Range<Offset>, isLockedTo member: String
+        _ range: Range<Offset>, isLockedTo member: Identifier
     ) throws(AcknowledgementRefusal) {
         guard range.upperBound > startOffset else { return }
         guard !runs.isEmpty else { throw .notAcquired }
@@ -72,7 +72,7 @@ extension SharePartition {
     // MARK: Locks that end
 
     /// A member is gone: what it had, others may have.
-    public mutating func memberLeft(_ member: String) {
+    public mutating func memberLeft(_ member: Identifier) {
         free { $0.member == member }
     }
 

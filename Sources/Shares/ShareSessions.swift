@@ -2,10 +2,10 @@ public import Model
 
 /// A member of a share group.
 public struct ShareMember: Hashable, Sendable {
-    public let group: String
-    public let id: String
+    public let group: Identifier
+    public let id: Identifier
 
-    public init(group: String, id: String) {
+    public init(group: Identifier, id: Identifier) {
         self.group = group
         self.id = id
     }

@@ -26,7 +26,7 @@ struct AccessRequest {
     /// What is shown in the end.
     let listed: [AccessFilter]
     /// Only rules about them are shown, if there are any.
-    let principals: [String]
+    let principals: [Identifier]
 
     private static let kinds: [(flag: String, kind: AccessResourceKind)] = [
         ("topic", .topic), ("group", .group), ("transactional-id", .transactionalID),
@@ -40,7 +40,7 @@ struct AccessRequest {
         for (flag, kind) in Self.kinds {
             for name in arguments.values(flag) {
                 guard !name.isEmpty else { throw .usage("The name of --\(flag) must not be empty") }
-                resources.append(.init(kind: kind, name: name, pattern: pattern))
+                resources.append(.init(kind: kind, name: Identifier(name), pattern: pattern))
             }
         }
         if arguments.has("cluster") || arguments.has("idempotent") {
@@ -52,7 +52,7 @@ struct AccessRequest {
                 "You must provide at least one resource: --topic <topic> or --cluster or --group "
                     + "<group> or --delegation-token <Delegation Token ID>")
         }
-        principals = arguments.values("principal")
+        principals = arguments.identifiers("principal")
         listed =
             resources.isEmpty
             ? [AccessFilter()]
@@ -138,10 +138,10 @@ struct AccessRequest {
                         "\(principal) is not a principal: write its type too, as in User:\(principal)"
                     )
                 }
-                for host in hosts.isEmpty ? [AccessRule.wildcard] : hosts {
+                for host in hosts.isEmpty ? [AccessRule.wildcard.text] : hosts {
                     rules += operations.map {
                         AccessRule(
-                            permission, principal, from: host, $0, on: resource.kind, resource.name,
+                            permission, Identifier(principal), from: Identifier(host), $0, on: resource.kind, resource.name,
                             pattern: resource.pattern)
                     }
                 }

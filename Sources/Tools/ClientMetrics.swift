@@ -73,8 +73,8 @@ enum ClientMetrics: Tool {
         let known = try await reporting { () async throws(ClientError) in
             try await admin.listConfigResources(.clientMetrics)
         }
-        guard action != "list", let name else { return known }
-        guard action == "alter" || known.contains(name) else {
+        guard action != "list", let name else { return known.map(\.text) }
+        guard action == "alter" || known.contains(Identifier(name)) else {
             throw .failed(
                 "The client metric resource '\(name)' doesn't exist and doesn't have dynamic config."
             )
@@ -87,7 +87,7 @@ enum ClientMetrics: Tool {
         of name: String, _ admin: Admin
     ) async throws(ToolFailure) -> [ConfigEntry] {
         let described = try await reporting { () async throws(ClientError) in
-            try await admin.describeConfigs([ConfigResource(.clientMetrics, name)])
+            try await admin.describeConfigs([ConfigResource(.clientMetrics, Identifier(name))])
         }
         return (described.first?.entries ?? []).filter { $0.source == .dynamicClientMetrics }
     }
@@ -114,7 +114,7 @@ enum ClientMetrics: Tool {
         if action == "list" { return selected }
         var lines: [String] = []
         for name in selected {
-            let resource = ConfigResource(.clientMetrics, name)
+            let resource = ConfigResource(.clientMetrics, Identifier(name))
             if action == "alter" {
                 try await change(resource, changes, admin)
                 lines.append("Altered client metrics config for \(name).")

@@ -85,13 +85,13 @@ enum ClusterTool: Tool {
     /// One row for each node. Controllers are never fenced.
     static func endpoints(_ nodes: [NodeDescription], ofControllers: Bool) -> [String] {
         let hosts = GroupReport.width(nodes.map(\.address.host), least: 0)
-        let racks = GroupReport.width(nodes.map { $0.rack ?? "null" }, least: 0)
+        let racks = GroupReport.width(nodes.map { ($0.rack ?? "null").text }, least: 0)
         var rows = [["ID", "HOST", "PORT", "RACK"] + (ofControllers ? [] : ["STATE"])]
         rows[0].append("ENDPOINT_TYPE")
         for node in nodes {
             var row = [
                 "\(node.id.rawValue)", node.address.host, "\(node.address.port)",
-                node.rack ?? "null",
+                node.rack?.text ?? "null",
             ]
             if !ofControllers { row.append(node.isFenced ? "fenced" : "unfenced") }
             row.append(ofControllers ? "controller" : "broker")

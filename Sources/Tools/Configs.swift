@@ -132,8 +132,8 @@ enum Configs: Tool {
             let entries = described.first?.entries ?? []
             if arguments.isJSON {
                 entities.append([
-                    "entityType": entity.plural, "entityName": JSONPiece.nonEmpty(name),
-                    "configs": selected(entries, of: entity, named: name, isAll: isAll),
+                    "entityType": entity.plural, "entityName": JSONPiece.nonEmpty(name.text),
+                    "configs": selected(entries, of: entity, named: name.text, isAll: isAll),
                 ])
                 continue
             }
@@ -145,7 +145,7 @@ enum Configs: Tool {
     }
 
     private static func checkTopic(
-        _ name: String, _ admin: Admin
+        _ name: Identifier, _ admin: Admin
     ) async throws(ToolFailure) {
         let topics = try await reporting { () async throws(ClientError) in
             try await admin.describeTopics([name])
@@ -158,7 +158,7 @@ enum Configs: Tool {
     /// The entities to describe: the named one, the default, or all.
     private static func names(
         _ entity: ConfigEntity, _ admin: Admin, asksBroker: Bool
-    ) async throws(ToolFailure) -> [String] {
+    ) async throws(ToolFailure) -> [Identifier] {
         switch entity.kind {
         // Brokers of every age list topics.
         case .topic where entity.name == nil && asksBroker:
@@ -166,7 +166,7 @@ enum Configs: Tool {
                 try await admin.listTopics().map(\.name)
             }
         case .topic, .clientMetrics, .group:
-            if let name = entity.name { return [name] }
+            if let name = entity.name { return [Identifier(name)] }
             return try await reporting { () async throws(ClientError) in
                 try await admin.listConfigResources(entity.kind)
             }
@@ -175,8 +175,8 @@ enum Configs: Tool {
             let cluster = try await reporting { () async throws(ClientError) in
                 try await admin.describeCluster()
             }
-            let ids = cluster.nodes.map { String($0.id.rawValue) }
-            if let name = entity.name {
+            let ids = cluster.nodes.map { Identifier(node: $0.id) }
+            if let name = entity.name.map(Identifier.init) {
                 // Only the broker itself knows, and one that is not there would be waited for.
                 guard ids.contains(name) else {
                     throw .failed(
@@ -190,7 +190,7 @@ enum Configs: Tool {
     }
 
     static func lines(
-        _ entries: [ConfigEntry], of entity: ConfigEntity, named name: String, isAll: Bool
+        _ entries: [ConfigEntry], of entity: ConfigEntity, named name: Identifier, isAll: Bool
     ) -> [String] {
         let head: String
         if name.isEmpty {
@@ -198,7 +198,7 @@ enum Configs: Tool {
         } else {
             head = "\(isAll ? "All" : "Dynamic") configs for \(entity.singular) \(name) are:"
         }
-        return [head] + selected(entries, of: entity, named: name, isAll: isAll).map(line)
+        return [head] + selected(entries, of: entity, named: name.text, isAll: isAll).map(line)
     }
 
     /// All entries, or only those that are set dynamically on the entity itself.
@@ -239,10 +239,10 @@ enum Configs: Tool {
                 "An entity name or default entity must be specified with --alter of "
                     + entity.plural)
         }
-        if checksTopic { try await checkTopic(name, admin) }
-        try await checkRemoved(changes, from: entity, named: name, admin)
+        if checksTopic { try await checkTopic(Identifier(name), admin) }
+        try await checkRemoved(changes, from: entity, named: Identifier(name), admin)
         try await reporting { () async throws(ClientError) in
-            try await admin.alterConfigs(of: ConfigResource(entity.kind, name), changes)
+            try await admin.alterConfigs(of: ConfigResource(entity.kind, Identifier(name)), changes)
         }
         host.output.line(
             name.isEmpty
@@ -252,7 +252,7 @@ enum Configs: Tool {
 
     /// What is not set cannot be reset: it is a slip of the pen.
     private static func checkRemoved(
-        _ changes: [ConfigChange], from entity: ConfigEntity, named name: String, _ admin: Admin
+        _ changes: [ConfigChange], from entity: ConfigEntity, named name: Identifier, _ admin: Admin
     ) async throws(ToolFailure) {
         let removed = changes.compactMap { change -> String? in
             if case .delete(let key) = change { key } else { nil }

@@ -55,7 +55,7 @@ enum ConsoleConsumer: Tool {
         settings.offsetReset = start.reset
         let properties = try host.clientProperties(arguments)
         try settings.apply(properties)
-        try settings.apply(group: properties, named: try group(arguments, properties))
+        try settings.apply(group: properties, named: try group(arguments, properties).map(Identifier.init))
         if let level = arguments.value("isolation-level") {
             settings.isolationLevel = try ConsumerConfiguration.isolation(level)
         }
@@ -65,7 +65,7 @@ enum ConsoleConsumer: Tool {
         let subscription = try subscription(arguments)
         let admin = try await host.admin(asked)
         var single: TopicPartition?
-        if let topic = arguments.value("topic") {
+        if let topic = arguments.identifier("topic") {
             single = try partition(arguments, of: try await admin.need(topic))
         }
         await admin.close()
@@ -149,9 +149,9 @@ enum ConsoleConsumer: Tool {
 
     private static func subscription(_ arguments: Arguments) throws(ToolFailure) -> Subscription {
         if let text = arguments.value("include") {
-            return .pattern(TopicPattern.cleaned(text))
+            return .pattern(Identifier(TopicPattern.cleaned(text)))
         }
-        return .topics([try arguments.required("topic")])
+        return .topics([try arguments.requiredIdentifier("topic")])
     }
 
     /// The only one to read, if one was given.
@@ -161,7 +161,7 @@ enum ConsoleConsumer: Tool {
         guard let number = try arguments.number("partition", in: 0...Int64(Int32.max)) else {
             return nil
         }
-        let topic = try arguments.required("topic")
+        let topic = try arguments.requiredIdentifier("topic")
         let wanted = TopicPartition(topic, Int32(number))
         guard all.contains(wanted) else {
             throw .failed(

@@ -50,7 +50,7 @@ enum ConsoleProducer: Tool {
         _ arguments: Arguments, on host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
         Interruption.onEach { HostProcess.exit(ExitCode.interrupted) }
-        let topic = try arguments.required("topic")
+        let topic = try arguments.requiredIdentifier("topic")
         var reader = LineReader(try LineFormat(arguments, host), topic: topic)
         var client = try host.clientConfiguration(arguments, named: name)
         let properties = try host.clientProperties(arguments)
@@ -61,7 +61,7 @@ enum ConsoleProducer: Tool {
         try apply(arguments, &settings, &client)
         // Nobody wants to type into a cluster that is not there.
         let admin = try await host.admin(arguments)
-        try await admin.need(try arguments.required("topic"))
+        try await admin.need(try arguments.requiredIdentifier("topic"))
         await admin.close()
 
         let producer = Producer(client, producer: settings, runtime: try host.runtime())

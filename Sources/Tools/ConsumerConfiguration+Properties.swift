@@ -1,5 +1,6 @@
 internal import Client
 internal import Configuration
+internal import Model
 
 extension ConsumerConfiguration {
     /// Takes over the consumer properties that are known.
@@ -14,7 +15,7 @@ extension ConsumerConfiguration {
             case "max.partition.fetch.bytes": partitionMaxBytes = try Self.number(key, value)
             case "check.crcs": checksCRC = value != "false"
             case "allow.auto.create.topics": createsTopics = value != "false"
-            case "client.rack": rack = value
+            case "client.rack": rack = Identifier(value)
             case "auto.offset.reset": offsetReset = try Self.reset(value)
             default: break
             }

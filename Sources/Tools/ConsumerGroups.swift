@@ -110,8 +110,8 @@ enum ConsumerGroups: Tool {
     /// The groups that a command is about. A comma is part of a name.
     static func groups(
         _ arguments: Arguments, _ admin: Admin
-    ) async throws(ToolFailure) -> [String] {
-        guard arguments.has("all-groups") else { return arguments.values("group") }
+    ) async throws(ToolFailure) -> [Identifier] {
+        guard arguments.has("all-groups") else { return arguments.identifiers("group") }
         let all = try await reporting { () async throws(ClientError) in
             try await admin.listGroups()
         }
@@ -139,7 +139,7 @@ enum ConsumerGroups: Tool {
             return ExitCode.success
         }
         guard arguments.has("state") || arguments.has("type") else {
-            for group in groups { host.output.line(group.id) }
+            for group in groups { host.output.line(group.id.text) }
             return ExitCode.success
         }
         let lines = GroupReport.list(
@@ -183,7 +183,7 @@ enum ConsumerGroups: Tool {
         _ arguments: Arguments, _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
         try await OffsetDeletion.run(
-            of: try arguments.required("group"), in: arguments.values("topic"), admin, host)
+            of: try arguments.requiredIdentifier("group"), in: arguments.identifiers("topic"), admin, host)
     }
 
     /// Members by id or instance; all of the group's if none is named.
@@ -193,8 +193,8 @@ enum ConsumerGroups: Tool {
         var isWhole = true
         for id in try await groups(arguments, admin) {
             var names =
-                arguments.values("member").map { GroupMemberName.memberID($0) }
-                + arguments.values("instance").map { GroupMemberName.instanceID($0) }
+                arguments.identifiers("member").map { GroupMemberName.memberID($0) }
+                + arguments.identifiers("instance").map { GroupMemberName.instanceID($0) }
             if names.isEmpty {
                 let group = try await reporting { () async throws(ClientError) in
                     try await admin.describeGroup(id)
@@ -212,7 +212,7 @@ enum ConsumerGroups: Tool {
                 isWhole = isWhole && failure == nil
                 let name: String
                 switch member {
-                case .memberID(let id), .instanceID(let id): name = id
+                case .memberID(let id), .instanceID(let id): name = id.text
                 }
                 host.output.line(
                     "\(id) \(name) " + (failure.map { "Error: \($0.description)" } ?? "Removed"))

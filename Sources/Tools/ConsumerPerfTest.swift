@@ -58,7 +58,7 @@ enum ConsumerPerfTest: Tool {
         if !arguments.has("hide-header") { run.printHeader() }
         settings.offsetReset = arguments.has("from-latest") ? .latest : .earliest
         try settings.apply(
-            group: try host.clientProperties(arguments), named: arguments.value("group"))
+            group: try host.clientProperties(arguments), named: arguments.identifier("group"))
         let consumer = Consumer(client, consumer: settings, runtime: try host.runtime())
         let isMember = settings.group != nil
         let start = StartPosition.reset(settings.offsetReset)
@@ -91,7 +91,7 @@ enum ConsumerPerfTest: Tool {
         let topics = try await reporting { () async throws(ClientError) in
             try await admin.listTopics()
         }
-        let chosen = topics.filter { pattern?.matches($0.name) ?? ($0.name == text) }
+        let chosen = topics.filter { pattern?.matches($0.name.text) ?? ($0.name == Identifier(text)) }
         guard !chosen.isEmpty else { throw .failed("Topic '\(text)' does not exist") }
         return chosen.flatMap { topic in
             topic.partitions.map { TopicPartition(topic.name, $0.partition) }

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import InternalRecords
+internal import Model
 internal import Wire
 
 /// A record that a coordinator keeps in a topic of its own, as JSON.

@@ -90,12 +90,12 @@ enum DelegationTokens: Tool {
 
     private static func principals(
         _ flag: String, _ arguments: Arguments
-    ) throws(ToolFailure) -> [String] {
+    ) throws(ToolFailure) -> [Identifier] {
         let names = arguments.values(flag).map(trimmed)
         for name in names where name.split(separator: ":", maxSplits: 1).count < 2 {
             throw .usage("\(name) is not a principal: write its type too, as in User:\(name)")
         }
-        return names
+        return names.map(Identifier.init)
     }
 
     private static func trimmed(_ text: String) -> String {
@@ -113,7 +113,7 @@ enum DelegationTokens: Tool {
     // MARK: Actions
 
     private static func create(
-        _ owner: String?, _ renewers: [String], _ lifetime: Duration?, _ admin: Admin,
+        _ owner: Identifier?, _ renewers: [Identifier], _ lifetime: Duration?, _ admin: Admin,
         _ output: ToolOutput
     ) async throws(ToolFailure) {
         output.line(
@@ -129,7 +129,7 @@ enum DelegationTokens: Tool {
     }
 
     private static func describe(
-        _ owners: [String], _ admin: Admin, _ output: ToolOutput, isJSON: Bool
+        _ owners: [Identifier], _ admin: Admin, _ output: ToolOutput, isJSON: Bool
     ) async throws(ToolFailure) {
         if !isJSON {
             output.line(
@@ -175,7 +175,7 @@ enum DelegationTokens: Tool {
             "MAXDATE",
         ]
         let rows = tokens.map { token in
-            [token.id, token.hmac.base64, token.owner, token.requester, list(token.renewers)]
+            [token.id.text, token.hmac.base64, token.owner.text, token.requester.text, list(token.renewers)]
                 + [token.issued, token.expiry, token.end].map(TimeText.minute)
         }
         let lines = ([head] + rows).map { row in
@@ -184,7 +184,7 @@ enum DelegationTokens: Tool {
         return Array(lines.map { [$0] }.joined(separator: [""]))
     }
 
-    private static func list(_ names: [String]) -> String {
+    private static func list(_ names: [Identifier]) -> String {
         "[\(names.joined(separator: ", "))]"
     }
 }

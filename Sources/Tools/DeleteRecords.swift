@@ -59,7 +59,7 @@ enum DeleteRecords: Tool {
                 throw .failed(
                     "\(path): each entry needs \"topic\", \"partition\" and \"offset\"")
             }
-            let partition = TopicPartition(topic, number)
+            let partition = TopicPartition(Identifier(topic), number)
             guard !found.contains(where: { $0.partition == partition }) else {
                 throw .failed(
                     "Offset json file contains duplicate topic partitions: \(partition)")

@@ -49,7 +49,7 @@ enum EndToEndLatency: Tool {
         let admin = try await host.admin(arguments)
         let starts = try await ends(of: load.topic, admin, host.output)
         await admin.close()
-        client.clientID += "-e2e"
+        client.clientID = "\(client.clientID)-e2e"
         let consumer = Consumer(client, consumer: reading, runtime: try host.runtime())
         let producer = Producer(client, producer: writing, runtime: try host.runtime())
         await consumer.assign(starts)
@@ -79,7 +79,7 @@ enum EndToEndLatency: Tool {
 
     /// The ends of all partitions, from where the consumer reads. A topic that is not there is made.
     private static func ends(
-        of topic: String, _ admin: Admin, _ output: ToolOutput
+        of topic: Identifier, _ admin: Admin, _ output: ToolOutput
     ) async throws(ToolFailure) -> [(partition: TopicPartition, start: StartPosition)] {
         try await reporting { () async throws(ClientError) in
             var partitions = try await partitions(of: topic, admin)
@@ -101,7 +101,7 @@ enum EndToEndLatency: Tool {
     }
 
     private static func partitions(
-        of topic: String, _ admin: Admin
+        of topic: Identifier, _ admin: Admin
     ) async throws(ClientError) -> [TopicPartition] {
         for (_, result) in try await admin.describeTopics([topic]) {
             switch result {
@@ -117,7 +117,7 @@ enum EndToEndLatency: Tool {
 
 /// What the latency test writes and reads.
 struct LatencyLoad: Sendable {
-    let topic: String
+    let topic: Identifier
     let count: Int
     let acks: Acks
     let valueSize: Int
@@ -143,7 +143,7 @@ struct LatencyLoad: Sendable {
         func size(_ name: String, least: Int64 = 0) throws(ToolFailure) -> Int? {
             try arguments.number(name, in: least...Self.sizeMax).map { Int($0) }
         }
-        topic = try arguments.required("topic")
+        topic = try arguments.requiredIdentifier("topic")
         count = try number("num-records", 1, 1 << 40)
         valueSize = try number("record-size", 0, Self.sizeMax)
         acks = try ProducerConfiguration.acks(try arguments.required("producer-acks"))

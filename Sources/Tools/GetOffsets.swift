@@ -165,7 +165,7 @@ struct PartitionFilter {
 
     func isWanted(_ partition: TopicPartition) -> Bool {
         rules.contains { rule in
-            (rule.pattern?.matches(partition.topic) ?? true)
+            (rule.pattern?.matches(partition.topic.text) ?? true)
                 && (rule.partitions?.contains(partition.partition) ?? true)
         }
     }

@@ -4,7 +4,7 @@ internal import Model
 
 extension ConsumerConfiguration {
     /// Takes over what properties say of the group `named`, if there is one.
-    mutating func apply(group properties: Properties, named id: String?) throws(ToolFailure) {
+    mutating func apply(group properties: Properties, named id: Identifier?) throws(ToolFailure) {
         guard let id else { return }
         guard !id.isEmpty else { throw .failed("group.id=: must not be empty") }
         var group = self.group ?? GroupConfiguration(id: id)
@@ -17,7 +17,7 @@ extension ConsumerConfiguration {
                 group.groupProtocol = named
             case "partition.assignment.strategy": group.assignors = try Self.assignors(value)
             case "group.remote.assignor": group.remoteAssignor = value
-            case "group.instance.id": group.instanceID = value
+            case "group.instance.id": group.instanceID = Identifier(value)
             case "enable.auto.commit": group.commitsAutomatically = value != "false"
             case "auto.commit.interval.ms":
                 group.autoCommitInterval = .milliseconds(try Self.number(key, value))

@@ -1,4 +1,5 @@
 internal import Client
+internal import Model
 
 /// `--delete` of the tools for groups, in the words of Kafka's.
 struct GroupDeletion {
@@ -6,14 +7,14 @@ struct GroupDeletion {
     let kind: String
     let host: ToolHost
 
-    typealias Refusal = (group: String, reason: String)
+    typealias Refusal = (group: Identifier, reason: String)
 
     /// Which of these groups may go: those of this kind that have no members. Each once.
     func sorted(
-        _ names: [String], known: [GroupListing]
-    ) -> (doomed: [String], refused: [Refusal]) {
-        var seen: Set<String> = []
-        var doomed: [String] = []
+        _ names: [Identifier], known: [GroupListing]
+    ) -> (doomed: [Identifier], refused: [Refusal]) {
+        var seen: Set<Identifier> = []
+        var doomed: [Identifier] = []
         var refused: [Refusal] = []
         for name in names where seen.insert(name).inserted {
             guard let group = known.first(where: { $0.id == name }) else {
@@ -32,10 +33,10 @@ struct GroupDeletion {
 
     /// Deletes groups, and tells what came of it. Answers with those that are gone.
     func run(
-        _ names: [String], refused: [Refusal] = [], _ admin: Admin
-    ) async -> (gone: [String], code: Int32) {
+        _ names: [Identifier], refused: [Refusal] = [], _ admin: Admin
+    ) async -> (gone: [Identifier], code: Int32) {
         var failed = refused
-        var gone: [String] = []
+        var gone: [Identifier] = []
         for result in await admin.deleteGroups(names) {
             if let failure = result.failure {
                 failed.append((result.id, failure.description))

@@ -97,7 +97,7 @@ struct GroupDescriber {
                 rows.append(
                     GroupReport.OffsetRow(
                         group: group.id, partition: partition, committed: committed[partition],
-                        consumerID: member.id, host: member.host, clientID: member.clientID))
+                        consumerID: member.id.text, host: member.host.text, clientID: member.clientID.text))
             }
         }
         for partition in committed.keys.sorted() where !seen.contains(partition) {

@@ -9,7 +9,7 @@ enum GroupReport {
 
     /// One line of the table of offsets.
     struct OffsetRow: Hashable {
-        var group: String
+        var group: Identifier
         var partition: TopicPartition?
         var committed: CommittedOffset?
         var logEndOffset: Offset?
@@ -34,7 +34,7 @@ enum GroupReport {
     }
 
     /// The line about the state of a group, if it needs one.
-    static func notice(of group: String, state: String) -> Notice? {
+    static func notice(of group: Identifier, state: String) -> Notice? {
         switch state {
         case "Dead":
             Notice(text: "\nError: Consumer group '\(group)' does not exist.", isError: false)
@@ -50,7 +50,7 @@ enum GroupReport {
 
     /// `--list` with states or types.
     static func list(_ groups: [GroupListing], types: Bool, states: Bool) -> [String] {
-        let width = (groups.map(\.id.count) + [15]).max().map { $0 + 10 } ?? 25
+        let width = (groups.map(\.id.text.count) + [15]).max().map { $0 + 10 } ?? 25
         func line(_ id: String, _ type: String, _ state: String) -> String {
             var text = Format.left(id, width)
             if types { text += " " + Format.left(type, 20) }
@@ -58,14 +58,14 @@ enum GroupReport {
             return text
         }
         return [line("GROUP", "TYPE", "STATE")]
-            + groups.map { line($0.id, named($0.type), named($0.state)) }
+            + groups.map { line($0.id.text, named($0.type), named($0.state)) }
     }
 
     /// `--list --state` of the tools for share groups and for those of Kafka Streams.
     static func states(_ groups: [GroupListing]) -> [String] {
         table(
-            [["GROUP", "STATE"]] + groups.map { [$0.id, named($0.state)] },
-            widths: [width(groups.map(\.id))])
+            [["GROUP", "STATE"]] + groups.map { [$0.id.text, named($0.state)] },
+            widths: [width(groups.map(\.id.text))])
     }
 
     private static func named(_ text: String) -> String { text.isEmpty ? "Unknown" : text }
@@ -94,7 +94,7 @@ enum GroupReport {
         if lagTime { header.append("LAG-SECONDS") }
         let lines = rows.map { row -> [String] in
             var line = [
-                row.group, row.partition?.topic ?? missing,
+                row.group.text, row.partition?.topic.text ?? missing,
                 row.partition.map { "\($0.partition)" } ?? missing,
             ]
             if verbose {
@@ -109,7 +109,7 @@ enum GroupReport {
             if lagTime { line.append(row.lagTime.map { "\($0)" } ?? missing) }
             return line
         }
-        var widths = [width(rows.map(\.group)), width(lines.map { $0[1] }), 10]
+        var widths = [width(rows.map(\.group.text)), width(lines.map { $0[1] }), 10]
         if verbose { widths.append(15) }
         widths += [15, 15, 15, width(rows.map(\.consumerID)), width(rows.map(\.host))]
         if lagTime { widths.append(width(rows.map(\.clientID))) }
@@ -125,9 +125,9 @@ enum GroupReport {
         var header = ["GROUP", "CONSUMER-ID"]
         if hasInstances { header.append("GROUP-INSTANCE-ID") }
         header += ["HOST", "CLIENT-ID", "#PARTITIONS"]
-        var widths = [width([group.id]), width(members.map(\.id))]
-        if hasInstances { widths.append(width(members.map { $0.instanceID ?? "" }, least: 17)) }
-        widths += [width(members.map(\.host)), width(members.map(\.clientID)), 15]
+        var widths = [width([group.id.text]), width(members.map(\.id.text))]
+        if hasInstances { widths.append(width(members.map { ($0.instanceID ?? "").text }, least: 17)) }
+        widths += [width(members.map(\.host.text)), width(members.map(\.clientID.text)), 15]
         if verbose {
             header += ["CURRENT-EPOCH", "CURRENT-ASSIGNMENT", "TARGET-EPOCH", "TARGET-ASSIGNMENT"]
             let current = members.map { assignment($0.assignment) }
@@ -136,9 +136,9 @@ enum GroupReport {
             if migrates { header.append("UPGRADED") }
         }
         let rows = members.map { member -> [String] in
-            var row = [group.id, member.id]
-            if hasInstances { row.append(member.instanceID ?? "") }
-            row += [member.host, member.clientID, "\(member.assignment?.count ?? 0)"]
+            var row = [group.id.text, member.id.text]
+            if hasInstances { row.append(member.instanceID?.text ?? "") }
+            row += [member.host.text, member.clientID.text, "\(member.assignment?.count ?? 0)"]
             guard verbose else { return row }
             row += [
                 member.epoch.map { "\($0)" } ?? missing, assignment(member.assignment),
@@ -154,7 +154,7 @@ enum GroupReport {
     /// `t:0,1;u:2`
     static func assignment(_ partitions: [TopicPartition]?) -> String {
         guard let partitions, !partitions.isEmpty else { return missing }
-        var topics: [(topic: String, numbers: [String])] = []
+        var topics: [(topic: Identifier, numbers: [String])] = []
         for partition in partitions.sorted() {
             if topics.last?.topic != partition.topic { topics.append((partition.topic, [])) }
             topics[topics.count - 1].numbers.append("\(partition.partition)")
@@ -169,8 +169,8 @@ enum GroupReport {
         let coordinator = "\(node.address.host):\(node.address.port)  (\(node.id.rawValue))"
         let strategy = group.assignor.isEmpty ? missing : group.assignor
         var header = ["GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE"]
-        var row = [group.id, coordinator, strategy, group.state]
-        var widths = [width([group.id]), width([coordinator], least: 25), 20, 20]
+        var row = [group.id.text, coordinator, strategy, group.state]
+        var widths = [width([group.id.text]), width([coordinator], least: 25), 20, 20]
         if verbose {
             header += ["GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH"]
             row += [group.epoch, group.targetEpoch].map { $0.map { "\($0)" } ?? missing }
@@ -186,16 +186,16 @@ enum GroupReport {
         let header = [
             "GROUP", "BEGAN", "TOOK-MS", "GENERATION", "#MEMBERS", "MEMBER", "WAITED-FOR", "CAUSE",
         ]
-        func named(_ member: String) -> String { member.isEmpty ? missing : member }
+        func named(_ member: Identifier) -> String { member.isEmpty ? missing : member.text }
         let rows = group.history.map { one in
             [
-                group.id, TimeText.render(one.began), "\(one.took.inMilliseconds)",
+                group.id.text, TimeText.render(one.began), "\(one.took.inMilliseconds)",
                 "\(one.generation)", "\(one.memberCount)", named(one.member),
                 named(one.waitedFor) + (one.hasTimedOut ? " (removed)" : ""), one.cause,
             ]
         }
         let widths = [
-            width([group.id]), 23, 10, 10, 8, width(rows.map { $0[5] }), width(rows.map { $0[6] }),
+            width([group.id.text]), 23, 10, 10, 8, width(rows.map { $0[5] }), width(rows.map { $0[6] }),
         ]
         return table([header] + rows, widths: widths)
     }
@@ -204,15 +204,15 @@ enum GroupReport {
 
     /// What `--reset-offsets` sets, or would.
     static func reset(
-        _ offsets: [(group: String, partition: TopicPartition, offset: Offset)]
+        _ offsets: [(group: Identifier, partition: TopicPartition, offset: Offset)]
     ) -> [String] {
         let widths = [
-            width(offsets.map(\.group), least: 30),
-            width(offsets.map(\.partition.topic), least: 30),
+            width(offsets.map(\.group.text), least: 30),
+            width(offsets.map(\.partition.topic.text), least: 30),
             10,
         ]
         let rows = offsets.map {
-            [$0.group, $0.partition.topic, "\($0.partition.partition)", "\($0.offset.rawValue)"]
+            [$0.group.text, $0.partition.topic.text, "\($0.partition.partition)", "\($0.offset.rawValue)"]
         }
         return table([["GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"]] + rows, widths: widths)
             .enumerated().map { index, line in
@@ -224,12 +224,12 @@ enum GroupReport {
 
     /// `--export`: the group's column only where there are several groups.
     static func csv(
-        _ offsets: [(group: String, partition: TopicPartition, offset: Offset)], groups: Int
+        _ offsets: [(group: Identifier, partition: TopicPartition, offset: Offset)], groups: Int
     ) -> [String] {
         offsets.map { entry in
             let rest =
-                "\(quoted(entry.partition.topic)),\(entry.partition.partition),\(entry.offset.rawValue)"
-            return groups > 1 ? "\(quoted(entry.group)),\(rest)" : rest
+                "\(quoted(entry.partition.topic.text)),\(entry.partition.partition),\(entry.offset.rawValue)"
+            return groups > 1 ? "\(quoted(entry.group.text)),\(rest)" : rest
         }
     }
 
@@ -242,12 +242,12 @@ enum GroupReport {
 
     /// What came of deleting offsets.
     static func deleted(
-        _ results: [(topic: String, partition: Int32?, failure: ClientError?)]
+        _ results: [(topic: Identifier, partition: Int32?, failure: ClientError?)]
     ) -> [String] {
-        let widths = [width(results.map(\.topic)), 10, 15]
+        let widths = [width(results.map(\.topic.text)), 10, 15]
         let rows = results.map { result in
             [
-                result.topic, result.partition.map { "\($0)" } ?? missing,
+                result.topic.text, result.partition.map { "\($0)" } ?? missing,
                 result.failure.map { "Error: \($0.description)" } ?? "Successful",
             ]
         }

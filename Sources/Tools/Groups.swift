@@ -39,7 +39,7 @@ enum Groups: Tool {
         await admin.close()
         let wanted = groups.filter { group in
             if let type, group.type.lowercased() != type { return false }
-            if let proto = arguments.value("protocol"), group.protocolType != proto { return false }
+            if let proto = arguments.identifier("protocol"), group.protocolType != proto { return false }
             return !arguments.has("consumer") || isOfConsumers(group)
         }
         if arguments.isJSON {
@@ -73,7 +73,7 @@ enum Groups: Tool {
 
     /// Three columns of the same width.
     static func table(_ groups: [GroupListing]) -> [String] {
-        let rows = groups.map { [$0.id, $0.type, $0.protocolType] }
+        let rows = groups.map { [$0.id.text, $0.type, $0.protocolType.text] }
         let width = GroupReport.width(rows.flatMap { $0 })
         return GroupReport.table(
             [["GROUP", "TYPE", "PROTOCOL"]] + rows, widths: [width, width, width])

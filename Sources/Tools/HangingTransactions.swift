@@ -11,7 +11,7 @@ extension Transactions {
 
     /// Where to look for them, and from which age on.
     struct HangingScope {
-        let topic: String?
+        let topic: Identifier?
         let partition: Int64?
         let broker: Int64?
         let minutes: Int64
@@ -23,7 +23,7 @@ extension Transactions {
                 )
             }
             let numbers = 0...Int64(Int32.max)
-            topic = arguments.value("topic")
+            topic = arguments.identifier("topic")
             partition = try arguments.number("partition", in: numbers)
             broker = try arguments.number("broker-id", in: numbers)
             minutes = try arguments.number("max-transaction-timeout", in: numbers) ?? 15
@@ -69,7 +69,7 @@ extension Transactions {
                 let producer = suspect.producer
                 let minutes = (now - producer.lastTimestamp).inMilliseconds / 60_000
                 return [
-                    suspect.partition.topic, "\(suspect.partition.partition)",
+                    suspect.partition.topic.text, "\(suspect.partition.partition)",
                     "\(producer.id.rawValue)", "\(producer.epoch)",
                     "\(producer.coordinatorEpoch)", "\(suspect.start.rawValue)",
                     "\(producer.lastTimestamp.rawValue)", "\(minutes)",

@@ -55,7 +55,7 @@ enum LeaderElection: Tool {
         }
         switch choice {
         case "topic":
-            let topic = try arguments.required("topic")
+            let topic = try arguments.requiredIdentifier("topic")
             guard let number = try arguments.number("partition", in: 0...Int64(Int32.max)) else {
                 throw .usage("Missing required option(s) partition")
             }
@@ -81,7 +81,7 @@ enum LeaderElection: Tool {
             guard let topic = entry["topic"]?.string,
                 let number = entry["partition"]?.integer.flatMap({ Int32(exactly: $0) })
             else { throw .failed("\(path): each entry needs \"topic\" and \"partition\"") }
-            let partition = TopicPartition(topic, number)
+            let partition = TopicPartition(Identifier(topic), number)
             guard !found.contains(partition) else {
                 throw .failed(
                     "Replica election data contains duplicate partitions: \(partition)")

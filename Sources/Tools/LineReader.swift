@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Client
 internal import Configuration
+internal import Model
 internal import Records
 
 /// How lines become records: `kafka-console-producer --reader-property`.
@@ -68,7 +69,7 @@ struct LineFormat: Sendable {
 /// Cuts a stream of bytes into lines and lines into records.
 struct LineReader: Sendable {
     private let format: LineFormat
-    private let topic: String
+    private let topic: Identifier
     /// The beginning of a line whose end has not come yet.
     private var rest: [UInt8] = []
     private var lineNumber = 0
@@ -76,7 +77,7 @@ struct LineReader: Sendable {
     /// The longest line that is kept waiting for its end.
     static let lineBytesMax = 256 << 20
 
-    init(_ format: LineFormat, topic: String) {
+    init(_ format: LineFormat, topic: Identifier) {
         self.format = format
         self.topic = topic
     }

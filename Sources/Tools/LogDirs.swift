@@ -20,7 +20,7 @@ enum LogDirs: Tool {
         guard arguments.has("describe") else {
             throw .usage("Missing required argument \"[describe]\"")
         }
-        let topics = Set(words(arguments.value("topic-list")))
+        let topics = Set(words(arguments.value("topic-list")).map(Identifier.init))
         let wanted = try brokers(arguments.value("broker-list"), of: "broker-list")
         let admin = try await host.admin(arguments)
         let known = try await reporting { () async throws(ClientError) in
@@ -55,7 +55,7 @@ enum LogDirs: Tool {
 
     /// The `--json` document. Unlike Kafka's format it has volume sizes and separate topic and partition fields.
     private static func document(
-        _ brokers: [(BrokerID, [LogDirectoryDescription])], topics: Set<String>
+        _ brokers: [(BrokerID, [LogDirectoryDescription])], topics: Set<Identifier>
     ) -> JSONPiece {
         func describe(_ directory: LogDirectoryDescription) -> JSONPiece {
             let replicas = directory.replicas.filter {
@@ -95,7 +95,7 @@ enum LogDirs: Tool {
 
     /// One line, members in Kafka's order. No topics stand for all.
     static func json(
-        _ brokers: [(BrokerID, [LogDirectoryDescription])], topics: Set<String>
+        _ brokers: [(BrokerID, [LogDirectoryDescription])], topics: Set<Identifier>
     ) -> String {
         let parts = brokers.map { broker, directories in
             let inner = directories.map { json($0, topics) }.joined(separator: ",")
@@ -104,7 +104,7 @@ enum LogDirs: Tool {
         return "{\"version\":1,\"brokers\":[\(parts.joined(separator: ","))]}"
     }
 
-    private static func json(_ directory: LogDirectoryDescription, _ topics: Set<String>) -> String
+    private static func json(_ directory: LogDirectoryDescription, _ topics: Set<Identifier>) -> String
     {
         let error = directory.error == .none ? "null" : JSONText.quoted(javaName(directory.error))
         let partitions = directory.replicas.filter {

@@ -5,7 +5,7 @@ internal import Model
 enum OffsetDeletion {
     /// Forgets what a group has committed in topics, or partitions of them.
     static func run(
-        of group: String, in topics: [String], _ admin: Admin, _ host: ToolHost
+        of group: Identifier, in topics: [Identifier], _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
         let (known, unknown) = try await OffsetResetter.partitions(of: topics, admin)
         return try await run(of: group, known, unknown: unknown, admin, host)
@@ -13,10 +13,10 @@ enum OffsetDeletion {
 
     /// - Parameter unknown: partitions, or whole topics, that are not there, to be told with the others.
     static func run(
-        of group: String, _ partitions: [TopicPartition],
-        unknown: [(topic: String, partition: Int32?)] = [], _ admin: Admin, _ host: ToolHost
+        of group: Identifier, _ partitions: [TopicPartition],
+        unknown: [(topic: Identifier, partition: Int32?)] = [], _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
-        var rows: [(topic: String, partition: Int32?, failure: ClientError?)] = unknown.map {
+        var rows: [(topic: Identifier, partition: Int32?, failure: ClientError?)] = unknown.map {
             ($0.topic, $0.partition, .refused(.unknownTopicOrPartition, message: nil))
         }
         if !partitions.isEmpty {

@@ -14,7 +14,7 @@ extension OffsetResetter {
         _ committed: [TopicPartition: CommittedOffset], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition] {
         guard arguments.has("topic") else { return committed.keys.sorted() }
-        return try await Self.existing(arguments.values("topic"), admin)
+        return try await Self.existing(arguments.identifiers("topic"), admin)
     }
 
     func offsets(
@@ -118,7 +118,7 @@ extension OffsetResetter {
 
     /// The partitions that `topic` or `topic:0,1` name, ascending, if all of them are there.
     static func existing(
-        _ names: [String], _ admin: Admin
+        _ names: [Identifier], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition] {
         let (known, unknown) = try await partitions(of: names, admin)
         guard unknown.isEmpty else {
@@ -131,14 +131,14 @@ extension OffsetResetter {
 
     /// The partitions that `topic` or `topic:0,1` name, ascending, and the partitions and topics that are not there.
     static func partitions(
-        of names: [String], _ admin: Admin
+        of names: [Identifier], _ admin: Admin
     ) async throws(ToolFailure) -> (
-        known: [TopicPartition], unknown: [(topic: String, partition: Int32?)]
+        known: [TopicPartition], unknown: [(topic: Identifier, partition: Int32?)]
     ) {
-        var wanted: [(topic: String, numbers: [Int32]?)] = []
-        for name in names {
+        var wanted: [(topic: Identifier, numbers: [Int32]?)] = []
+        for name in names.map(\.text) {
             guard let colon = name.lastIndex(of: ":") else {
-                wanted.append((name, nil))
+                wanted.append((Identifier(name), nil))
                 continue
             }
             var numbers: [Int32] = []
@@ -148,20 +148,20 @@ extension OffsetResetter {
                 }
                 numbers.append(number)
             }
-            wanted.append((String(name[..<colon]), numbers))
+            wanted.append((Identifier(String(name[..<colon])), numbers))
         }
         let topics = Set(wanted.map(\.topic)).sorted()
         let described = try await reporting("Error: ") { () async throws(ClientError) in
             try await admin.describeTopics(topics)
         }
-        var counts: [String: Int32] = [:]
+        var counts: [Identifier: Int32] = [:]
         for (name, result) in described {
             if case .success(let topic) = result {
                 counts[name] = Int32(clamping: topic.partitions.count)
             }
         }
         var known: Set<TopicPartition> = []
-        var unknown: [(topic: String, partition: Int32?)] = []
+        var unknown: [(topic: Identifier, partition: Int32?)] = []
         for item in wanted {
             let count = counts[item.topic] ?? 0
             let numbers = item.numbers ?? Array(0..<count)

@@ -92,7 +92,7 @@ struct OffsetResetter {
         }
     }
 
-    typealias Plan = [(group: String, partition: TopicPartition, offset: Offset)]
+    typealias Plan = [(group: Identifier, partition: TopicPartition, offset: Offset)]
 
     func run(
         _ admin: Admin, of owners: some OffsetOwners = ConsumerOffsetOwners()
@@ -130,7 +130,7 @@ struct OffsetResetter {
 
     /// Where a group is to go, by the file's plans or by what it has committed; nil if that cannot be, which is told.
     private func offsets(
-        of group: String, _ plans: [String: [TopicPartition: Offset]]?, _ admin: Admin,
+        of group: Identifier, _ plans: [Identifier: [TopicPartition: Offset]]?, _ admin: Admin,
         _ owners: some OffsetOwners
     ) async throws(ToolFailure) -> [TopicPartition: Offset]? {
         if let plans {
@@ -155,7 +155,7 @@ struct OffsetResetter {
 
     /// Offsets of a group with members would be overwritten by them.
     private func isInactive(
-        _ group: String, _ admin: Admin, _ owners: some OffsetOwners
+        _ group: Identifier, _ admin: Admin, _ owners: some OffsetOwners
     ) async throws(ToolFailure) -> Bool {
         let state: String
         do {
@@ -173,7 +173,7 @@ struct OffsetResetter {
     }
 
     private func set(
-        _ offsets: [TopicPartition: Offset], _ group: String, _ admin: Admin
+        _ offsets: [TopicPartition: Offset], _ group: Identifier, _ admin: Admin
     ) async throws(ToolFailure) {
         let committed = offsets.mapValues { CommittedOffset($0) }
         let results = try await reporting("Error: ") { () async throws(ClientError) in

@@ -5,7 +5,7 @@ internal import Model
 struct PerfTransactions: Sendable {
     typealias Identity = (id: ProducerID, epoch: Int16)
 
-    private let id: String
+    private let id: Identifier
     private let admin: Admin
     /// How long records are gathered in one.
     let length: Duration
@@ -15,7 +15,7 @@ struct PerfTransactions: Sendable {
     /// How long the coordinator waits for an end before it aborts.
     private static let patience = Duration.seconds(60)
 
-    init(_ id: String, length: Duration, _ admin: Admin) async throws(ToolFailure) {
+    init(_ id: Identifier, length: Duration, _ admin: Admin) async throws(ToolFailure) {
         self.id = id
         self.length = length
         self.admin = admin

@@ -1,4 +1,5 @@
 internal import Client
+internal import Model
 
 /// `kafka-configs` for users, clients and addresses, whose settings are quotas (KIP-546); see `ScramConfigs` for what
 /// else users have.
@@ -75,7 +76,7 @@ enum QuotaConfigs {
         entity: [QuotaEntityPart], limits: [(String, Double)]
     )] {
         let filter = subject.map { row, name in
-            (kind: row.kind, match: name.map { .exactly($0.isEmpty ? nil : $0) } ?? QuotaMatch.any)
+            (kind: row.kind, match: name.map { .exactly($0.isEmpty ? nil : Identifier($0)) } ?? QuotaMatch.any)
         }
         return try await reporting { () async throws(ClientError) in
             try await admin.describeQuotas(filter, isStrict: true)
@@ -117,7 +118,7 @@ enum QuotaConfigs {
                     + subject.map(\.row.plural).joined(separator: " and "))
         }
         let entity = subject.map { row, name in
-            QuotaEntityPart(row.kind, name == "" ? nil : name)
+            QuotaEntityPart(row.kind, name == "" ? nil : name.map(Identifier.init))
         }
         let limits = try limits(changes)
         try await reporting { () async throws(ClientError) in

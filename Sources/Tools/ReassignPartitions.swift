@@ -123,7 +123,7 @@ enum ReassignPartitions: Tool {
             try await admin.describeCluster().nodes
         }
         let described = try await describe(topics, admin)
-        var brokers: [(id: BrokerID, rack: String?)] = []
+        var brokers: [(id: BrokerID, rack: Identifier?)] = []
         for id in wanted {
             guard let node = nodes.first(where: { $0.id == id }) else {
                 throw .failed("Unknown broker id \(id.rawValue)")
@@ -177,7 +177,7 @@ enum ReassignPartitions: Tool {
 
     /// Where replicas are, and where they might be.
     static func proposal(
-        _ topics: [TopicDescription], on brokers: [(id: BrokerID, rack: String?)]
+        _ topics: [TopicDescription], on brokers: [(id: BrokerID, rack: Identifier?)]
     ) throws(ToolFailure) -> (current: ReassignmentPlan, proposed: ReassignmentPlan) {
         var current: [ReassignmentPlan.Entry] = []
         var proposed: [ReassignmentPlan.Entry] = []
@@ -197,7 +197,7 @@ enum ReassignPartitions: Tool {
 
     /// Topics by name; one that is not there fails, or is passed over.
     static func describe(
-        _ topics: [String], _ admin: Admin, passesOverMissing: Bool = false
+        _ topics: [Identifier], _ admin: Admin, passesOverMissing: Bool = false
     ) async throws(ToolFailure) -> [TopicDescription] {
         let results = try await reporting { () async throws(ClientError) in
             try await admin.describeTopics(topics)

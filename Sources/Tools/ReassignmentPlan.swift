@@ -23,7 +23,7 @@ struct ReassignmentPlan: Equatable {
     var entries: [Entry]
 
     /// Ascending, each once.
-    var topics: [String] { Set(entries.map(\.partition.topic)).sorted() }
+    var topics: [Identifier] { Set(entries.map(\.partition.topic)).sorted() }
 
     init(_ entries: [Entry]) { self.entries = entries.sorted { $0.partition < $1.partition } }
 
@@ -57,7 +57,7 @@ struct ReassignmentPlan: Equatable {
         else {
             throw .failed("\(path): each entry needs \"topic\", \"partition\" and \"replicas\"")
         }
-        let partition = TopicPartition(topic, number)
+        let partition = TopicPartition(Identifier(topic), number)
         var brokers: [BrokerID] = []
         for replica in replicas {
             guard let id = replica.integer.flatMap({ Int32(exactly: $0) }) else {
@@ -88,7 +88,7 @@ struct ReassignmentPlan: Equatable {
         let parts = entries.map { entry in
             let replicas = entry.replicas.map { "\($0.rawValue)" }.joined(separator: ",")
             let directories = entry.directories.map(JSONText.quoted).joined(separator: ",")
-            return "{\"topic\":\(JSONText.quoted(entry.partition.topic)),"
+            return "{\"topic\":\(JSONText.quoted(entry.partition.topic.text)),"
                 + "\"partition\":\(entry.partition.partition),\"replicas\":[\(replicas)],"
                 + "\"log_dirs\":[\(directories)]}"
         }
@@ -96,15 +96,15 @@ struct ReassignmentPlan: Equatable {
     }
 
     /// Topics named in `{"topics":[{"topic":"t"}],"version":1}`, each once, in its order.
-    static func topics(parsing text: String, of path: String) throws(ToolFailure) -> [String] {
+    static func topics(parsing text: String, of path: String) throws(ToolFailure) -> [Identifier] {
         let json: JSONValue
         do { json = try JSONValue(parsing: text) } catch { throw .failed("\(path): \(error)") }
         guard let list = json["topics"]?.array, !list.isEmpty else {
             throw .failed("\(path): Missing topics field")
         }
-        var topics: [String] = []
+        var topics: [Identifier] = []
         for item in list {
-            guard let topic = item["topic"]?.string else {
+            guard let topic = item["topic"]?.string.map(Identifier.init) else {
                 throw .failed("\(path): each entry needs \"topic\"")
             }
             guard !topics.contains(topic) else {
@@ -122,7 +122,7 @@ struct ReassignmentPlan: Equatable {
 enum ReplicaSpread {
     /// - Parameter start: the broker, by its place, that the first partition's leader is on.
     static func replicas(
-        of count: Int, factor: Int, on brokers: [(id: BrokerID, rack: String?)], start: Int
+        of count: Int, factor: Int, on brokers: [(id: BrokerID, rack: Identifier?)], start: Int
     ) throws(ToolFailure) -> [[BrokerID]] {
         guard factor > 0, factor <= brokers.count else {
             throw .failed(
@@ -133,7 +133,7 @@ enum ReplicaSpread {
         return (0..<count).map { partition in
             let first = (partition + start) % arranged.count
             var chosen = [first]
-            var used: Set<String> = [arranged[first].rack]
+            var used: Set<Identifier> = [arranged[first].rack]
             var distance = (partition + start) / arranged.count
             while chosen.count < factor {
                 let step = 1 + distance % max(1, arranged.count - 1)
@@ -151,9 +151,9 @@ enum ReplicaSpread {
 
     /// Neighbours on different racks; a broker without one stands on its own.
     private static func alternating(
-        _ brokers: [(id: BrokerID, rack: String?)]
-    ) -> [(id: BrokerID, rack: String)] {
-        var byRack: [String: [BrokerID]] = [:]
+        _ brokers: [(id: BrokerID, rack: Identifier?)]
+    ) -> [(id: BrokerID, rack: Identifier)] {
+        var byRack: [Identifier: [BrokerID]] = [:]
         for broker in brokers.sorted(by: { $0.id < $1.id }) {
             // A name that no rack has: names are not empty.
             byRack[broker.rack ?? "\u{0}\(broker.id.rawValue)", default: []].append(broker.id)
@@ -163,7 +163,7 @@ enum ReplicaSpread {
             hasRacks
             ? byRack.keys.sorted()
             : byRack.keys.sorted { (byRack[$0]?.first ?? .none) < (byRack[$1]?.first ?? .none) }
-        var arranged: [(id: BrokerID, rack: String)] = []
+        var arranged: [(id: BrokerID, rack: Identifier)] = []
         for turn in 0..<(byRack.values.map(\.count).max() ?? 0) {
             for rack in racks {
                 guard let ids = byRack[rack], turn < ids.count else { continue }

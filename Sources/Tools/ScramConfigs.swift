@@ -22,15 +22,15 @@ enum ScramConfigs {
 
     static func describe(
         _ subject: QuotaConfigs.Subject, _ admin: Admin
-    ) async throws(ToolFailure) -> [(user: String, credentials: [ScramCredentialInfo])] {
+    ) async throws(ToolFailure) -> [(user: Identifier, credentials: [ScramCredentialInfo])] {
         guard subject.map(\.row.kind) == [.user], subject[0].name != "" else { return [] }
-        let users = subject[0].name.map { [$0] }
+        let users = subject[0].name.map { [Identifier($0)] }
         return try await reporting { () async throws(ClientError) in
             try await admin.describeScramCredentials(of: users)
         }
     }
 
-    static func line(_ user: String, _ credentials: [ScramCredentialInfo]) -> String {
+    static func line(_ user: Identifier, _ credentials: [ScramCredentialInfo]) -> String {
         let shown = credentials.map {
             "\(ScramMechanism(rawValue: $0.mechanism)?.name ?? "UNKNOWN")=iterations=\($0.iterations)"
         }
@@ -51,7 +51,7 @@ enum ScramConfigs {
         }
         let credentials = try credentials(changes) { salt(entropy) }
         try await reporting { () async throws(ClientError) in
-            try await admin.alterScramCredentials(of: user, credentials)
+            try await admin.alterScramCredentials(of: Identifier(user), credentials)
         }
         return "Completed updating config for user \(user)."
     }

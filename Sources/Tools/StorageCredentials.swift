@@ -67,7 +67,7 @@ struct StorageCredentials {
                 }
             let keys = try mechanism.keys(ofSaltedPassword: salted)
             var record = UserScramCredentialRecord()
-            record.name = name
+            record.name = Identifier(name)
             record.mechanism = mechanism.rawValue
             record.salt = salt
             record.storedKey = keys.storedKey

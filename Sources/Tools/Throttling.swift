@@ -121,7 +121,7 @@ struct Throttling {
     /// Of each topic, `partition:broker` lists of those who send and those who get.
     static func replicas(
         _ moves: [Move]
-    ) -> [(topic: String, (leaders: String, followers: String))] {
+    ) -> [(topic: Identifier, (leaders: String, followers: String))] {
         Set(moves.map(\.partition.topic)).sorted().map { topic in
             func list(_ brokers: (Move) -> [BrokerID]) -> String {
                 moves.filter { $0.partition.topic == topic }.flatMap { move in

@@ -44,7 +44,7 @@ extension ToolHost {
                     + "org.apache.kafka.common.security.scram.ScramLoginModule required "
                     + "username=\"ann\" password=\"…\";")
         }
-        let options: [String: String]
+        let options: [Identifier: String]
         do throws(LoginModule.ParseError) {
             options = try LoginModule(parsing: text).options
         } catch {

@@ -102,7 +102,7 @@ public struct ToolHost: Sendable {
             flag: arguments.value(name), properties: properties)
         var configuration = ClientConfiguration(bootstrapServers: servers)
         configuration.endpointType = isController ? .controllers : .brokers
-        if let clientID { configuration.clientID = clientID }
+        if let clientID { configuration.clientID = Identifier(clientID) }
         try configuration.apply(properties)
         let security = try securityProtocol(properties)
         configuration.tls = try encryption(security, properties)
@@ -147,7 +147,7 @@ extension Admin {
     /// Sees to it that a topic is there, where brokers make topics on demand; elsewhere nobody waits for it.
     /// Answers with its partitions.
     @discardableResult
-    func need(_ topic: String) async throws(ToolFailure) -> [TopicPartition] {
+    func need(_ topic: Identifier) async throws(ToolFailure) -> [TopicPartition] {
         do { return try await demandTopic(topic) } catch {
             guard case .refused(let code, _) = error else { throw ToolFailure(error) }
             throw .failed(
@@ -165,7 +165,7 @@ extension ClientConfiguration {
         for key in properties.keys {
             guard let value = properties[key] else { continue }
             switch key {
-            case "client.id": clientID = value
+            case "client.id": clientID = Identifier(value)
             case "request.timeout.ms": requestTimeout = try Self.milliseconds(key, value)
             case "default.api.timeout.ms": operationTimeout = try Self.milliseconds(key, value)
             case "retry.backoff.ms": retryBackoff = try Self.milliseconds(key, value)

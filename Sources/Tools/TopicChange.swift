@@ -5,7 +5,7 @@ internal import Model
 enum TopicChange {
     /// The topic that the flags ask for.
     static func topic(_ arguments: Arguments) throws(ToolFailure) -> NewTopic {
-        var topic = NewTopic(name: try arguments.required("topic"))
+        var topic = NewTopic(name: try arguments.requiredIdentifier("topic"))
         topic.partitionCount = try partitionCount(arguments)
         topic.replicationFactor = try arguments.number(
             "replication-factor", in: 1...Int64(Int16.max)
@@ -26,7 +26,7 @@ enum TopicChange {
     ) async throws(ToolFailure) {
         let wanted = try topic(arguments)
         let name = wanted.name
-        if name.contains(".") || name.contains("_") {
+        if name.text.contains(".") || name.text.contains("_") {
             host.output.line(
                 "WARNING: Due to limitations in metric names, topics with a period ('.') or underscore "
                     + "('_') could collide. To avoid issues it is best to use either, but not both."
@@ -85,7 +85,7 @@ enum TopicChange {
     ) async throws(ToolFailure) -> [TopicDescription] {
         let topics = try await Topics.matching(arguments, admin)
         if topics.isEmpty, !arguments.has("if-exists") {
-            let name = try arguments.required("topic")
+            let name = try arguments.requiredIdentifier("topic")
             throw .failed("Topic '\(name)' does not exist as expected")
         }
         return topics

@@ -94,14 +94,14 @@ struct TopicDescriber {
         }
     }
 
-    private func names(_ admin: Admin) async throws(ToolFailure) -> [String] {
+    private func names(_ admin: Admin) async throws(ToolFailure) -> [Identifier] {
         var topics = try await Topics.matching(arguments, admin)
         if let text = arguments.value("topic-id") {
             topics = topics.filter { $0.id.description == text }
             if topics.isEmpty, !arguments.has("if-exists") {
                 throw .failed("TopicId '\(text)' does not exist as expected")
             }
-        } else if topics.isEmpty, let name = arguments.value("topic"),
+        } else if topics.isEmpty, let name = arguments.identifier("topic"),
             !arguments.has("if-exists")
         {
             throw .failed("Topic '\(name)' does not exist as expected")
@@ -110,7 +110,7 @@ struct TopicDescriber {
     }
 
     private func configs(
-        of topic: String, _ admin: Admin
+        of topic: Identifier, _ admin: Admin
     ) async throws(ToolFailure) -> [ConfigEntry] {
         let described = try await reporting { () async throws(ClientError) in
             try await admin.describeConfigs([ConfigResource(.topic, topic)])
@@ -220,7 +220,7 @@ struct TopicDescriber {
     }
 
     static func partitionLine(
-        _ partition: PartitionDescription, of topic: String, _ move: OngoingReassignment? = nil
+        _ partition: PartitionDescription, of topic: Identifier, _ move: OngoingReassignment? = nil
     ) -> String {
         func list(_ ids: [BrokerID]) -> String {
             ids.map { String($0.rawValue) }.joined(separator: ",")

@@ -123,7 +123,7 @@ enum Topics: Tool {
         }
         return topics.filter { topic in
             if arguments.has("exclude-internal"), topic.isInternal { return false }
-            return pattern?.matches(topic.name) ?? true
+            return pattern?.matches(topic.name.text) ?? true
         }
     }
 }

@@ -60,7 +60,7 @@ enum Transactions: Tool {
         case "forceTerminateTransaction":
             let id = try arguments.required("transactionalId")
             try await reporting { () async throws(ClientError) in
-                try await admin.forceTerminateTransaction(of: id)
+                try await admin.forceTerminateTransaction(of: Identifier(id))
             }
             report = nil
         default:
@@ -101,7 +101,7 @@ enum Transactions: Tool {
         let rows: [[String]] =
             [["TransactionalId", "Coordinator", "ProducerId", "TransactionState"]]
             + found.map {
-                [$0.id, "\($0.coordinator.rawValue)", "\($0.producerID.rawValue)", $0.state]
+                [$0.id.text, "\($0.coordinator.rawValue)", "\($0.producerID.rawValue)", $0.state]
             }
         return (rows, ["transactions": found])
     }
@@ -111,7 +111,7 @@ enum Transactions: Tool {
     ) async throws(ToolFailure) -> Report {
         let id = try arguments.required("transactional-id")
         let found = try await reporting { () async throws(ClientError) in
-            try await admin.describeTransaction(id)
+            try await admin.describeTransaction(Identifier(id))
         }
         let now = await admin.wallTime()
         let transactions = [found.jsonValue(now: now)]
@@ -128,7 +128,7 @@ enum Transactions: Tool {
                 "TransactionDurationMs", "TopicPartitions",
             ],
             [
-                "\(found.coordinator.rawValue)", found.id, "\(found.producerID.rawValue)",
+                "\(found.coordinator.rawValue)", found.id.text, "\(found.producerID.rawValue)",
                 "\(found.producerEpoch)", found.state, "\(found.timeout.inMilliseconds)", start,
                 length, found.partitions.map(\.description).joined(separator: ","),
             ],
@@ -138,7 +138,7 @@ enum Transactions: Tool {
     // MARK: Producers
 
     private static func partition(_ arguments: Arguments) throws(ToolFailure) -> TopicPartition {
-        let topic = try arguments.required("topic")
+        let topic = try arguments.requiredIdentifier("topic")
         _ = try arguments.required("partition")
         return TopicPartition(topic, Int32(try number("partition", arguments)))
     }

@@ -162,8 +162,8 @@ extension Transaction {
 
 extension Collection<TopicPartition> {
     /// Topics in the order of their names, each with its partitions in order.
-    public var byTopic: [(topic: String, partitions: [Int32])] {
-        var found: [(topic: String, partitions: [Int32])] = []
+    public var byTopic: [(topic: Identifier, partitions: [Int32])] {
+        var found: [(topic: Identifier, partitions: [Int32])] = []
         for place in sorted() {
             if found.last?.topic != place.topic { found.append((place.topic, [])) }
             found[found.count - 1].partitions.append(place.partition)

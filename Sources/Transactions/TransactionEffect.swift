@@ -15,7 +15,7 @@ public enum TransactionEffect: Equatable, Sendable {
 
 /// What becomes of a transactional id.
 public struct TransactionChange: Equatable, Sendable {
-    public let id: String
+    public let id: Identifier
     /// Nil if it is forgotten.
     public let after: Transaction?
     /// The version in which the value is stored.
@@ -49,7 +49,7 @@ public enum TransactionReply: Equatable, Sendable {
 
 /// A transaction's end, on its way to the partitions that take part.
 public struct MarkerOrder: Equatable, Sendable {
-    public let id: String
+    public let id: Identifier
     public let producerID: ProducerID
     public let epoch: Int16
     public let isCommit: Bool

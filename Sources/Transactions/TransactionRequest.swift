@@ -13,12 +13,12 @@ public struct ProducerClaim: Equatable, Sendable {
 
 /// InitProducerId: a producer begins with a transactional id.
 public struct InitializeRequest: Equatable, Sendable {
-    public let id: String
+    public let id: Identifier
     public let timeout: Duration
     /// Who it was, if it goes on after an error (KIP-360).
     public let former: ProducerClaim?
 
-    public init(_ id: String, timeout: Duration, former: ProducerClaim? = nil) {
+    public init(_ id: Identifier, timeout: Duration, former: ProducerClaim? = nil) {
         self.id = id
         self.timeout = timeout
         self.former = former
@@ -27,14 +27,14 @@ public struct InitializeRequest: Equatable, Sendable {
 
 /// AddPartitionsToTxn, AddOffsetsToTxn: records, or offsets, are about to come.
 public struct EnlistRequest: Equatable, Sendable {
-    public let id: String
+    public let id: Identifier
     public let producer: ProducerClaim
     public let partitions: [TopicPartition]
     /// Which protocol the producer speaks.
     public let clientVersion: Int16
 
     public init(
-        _ id: String, _ producer: ProducerClaim, _ partitions: [TopicPartition],
+        _ id: Identifier, _ producer: ProducerClaim, _ partitions: [TopicPartition],
         clientVersion: Int16 = 0
     ) {
         self.id = id
@@ -46,14 +46,14 @@ public struct EnlistRequest: Equatable, Sendable {
 
 /// EndTxn.
 public struct EndRequest: Equatable, Sendable {
-    public let id: String
+    public let id: Identifier
     public let producer: ProducerClaim
     public let isCommit: Bool
     /// The producer takes a new epoch with each end (KIP-890).
     public let raisesEpoch: Bool
 
     public init(
-        _ id: String, _ producer: ProducerClaim, isCommit: Bool, raisesEpoch: Bool = false
+        _ id: Identifier, _ producer: ProducerClaim, isCommit: Bool, raisesEpoch: Bool = false
     ) {
         self.id = id
         self.producer = producer

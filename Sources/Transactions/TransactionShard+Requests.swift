@@ -111,7 +111,7 @@ extension TransactionShard {
     /// Writes the state on which an answer rests once more, unchanged: if it is committed, nobody else has coordinated
     /// `id` meanwhile. Nil for an id without a state, and while its end is on its way.
     public func confirm(
-        _ id: String, _ ticket: Ticket, _ reply: TransactionReply
+        _ id: Identifier, _ ticket: Ticket, _ reply: TransactionReply
     ) -> TransactionEffect? {
         guard let known = transactions[id], !known.state.isEnding else { return nil }
         return write(id, known, ticket, reply)
@@ -121,7 +121,7 @@ extension TransactionShard {
 
     /// The transaction of a producer, if it is who it says.
     private func claimed(
-        _ id: String, _ producer: ProducerClaim
+        _ id: Identifier, _ producer: ProducerClaim
     ) -> Result<Transaction, Refusal> {
         guard !id.isEmpty else { return .failure(Refusal(code: .invalidRequest)) }
         guard let known = transactions[id] else {

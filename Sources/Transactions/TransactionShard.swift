@@ -18,15 +18,15 @@ public struct TransactionShard: Sendable {
     static let retryAfter = Duration.milliseconds(100)
 
     public var settings: TransactionSettings
-    public private(set) var transactions: [String: Transaction] = [:]
+    public private(set) var transactions: [Identifier: Transaction] = [:]
     /// How many there are in each state: there may be far too many to be counted now and then.
     public private(set) var counts: [Transaction.State: Int] = [:]
     /// Those that may take too long.
-    private var ongoing: Set<String> = []
+    private var ongoing: Set<Identifier> = []
     /// Those that nobody has used for long, as far as they are not forgotten yet; the next one last.
-    private var idle: [String] = []
+    private var idle: [Identifier] = []
     /// Transactions whose end is decided, and which of their partitions have no marker yet.
-    var unmarked: [String: Set<TopicPartition>] = [:]
+    var unmarked: [Identifier: Set<TopicPartition>] = [:]
     private var deadlines = DeadlineQueue<Timer>()
 
     /// What the shard wants to be called about.
@@ -36,7 +36,7 @@ public struct TransactionShard: Sendable {
         /// Ids that nobody uses any more are looked for.
         case expiry
         /// All markers are written, but that could not be stored.
-        case completion(String)
+        case completion(Identifier)
     }
 
     public init(settings: TransactionSettings) { self.settings = settings }
@@ -49,7 +49,7 @@ public struct TransactionShard: Sendable {
     }
 
     /// What is known of an id from now on; nil forgets it.
-    private mutating func note(_ id: String, _ transaction: Transaction?) {
+    private mutating func note(_ id: Identifier, _ transaction: Transaction?) {
         let before = transactions.removeValue(forKey: id)?.state
         transactions[id] = transaction
         let after = transaction?.state
@@ -102,10 +102,10 @@ public struct TransactionShard: Sendable {
     // MARK: Markers
 
     /// Whether the end of the last transaction of `id` is decided, but not written everywhere.
-    public func isEnding(_ id: String) -> Bool { transactions[id]?.state.isEnding == true }
+    public func isEnding(_ id: Identifier) -> Bool { transactions[id]?.state.isEnding == true }
 
     private mutating func mark(
-        _ id: String, _ transaction: Transaction, _ time: Timestamp
+        _ id: Identifier, _ transaction: Transaction, _ time: Timestamp
     ) -> [TransactionEffect] {
         guard transaction.state.isEnding, unmarked[id] == nil else { return [] }
         unmarked[id] = transaction.partitions
@@ -134,13 +134,13 @@ public struct TransactionShard: Sendable {
     }
 
     /// Every partition has its marker.
-    private func complete(_ id: String, _ time: Timestamp) -> [TransactionEffect] {
+    private func complete(_ id: Identifier, _ time: Timestamp) -> [TransactionEffect] {
         guard let transaction = transactions[id], transaction.state.isEnding else { return [] }
         return [write(id, transaction.completed(time))]
     }
 
     func write(
-        _ id: String, _ after: Transaction?, _ ticket: Ticket? = nil,
+        _ id: Identifier, _ after: Transaction?, _ ticket: Ticket? = nil,
         _ reply: TransactionReply = .error(.none)
     ) -> TransactionEffect {
         let change = TransactionChange(
@@ -191,7 +191,7 @@ public struct TransactionShard: Sendable {
             transaction.isSettled && time - transaction.updatedAt >= settings.idExpiration
         }
         if idle.isEmpty { idle = transactions.filter { isIdle($0.value) }.keys.sorted(by: >) }
-        var next: [String] = []
+        var next: [Identifier] = []
         var bytes = 0
         while next.count < Self.forgottenMax, bytes < Self.expiredBytesMax, let id = idle.popLast()
         {

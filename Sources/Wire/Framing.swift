@@ -1,4 +1,5 @@
 public import Bytes
+public import Model
 
 extension RequestHeader {
     /// The API that is asked for.
@@ -17,7 +18,7 @@ extension RequestHeader {
 
 /// A request frame, ready to send: int32 length, header, body.
 public func encodeRequest<M: RequestMessage>(
-    _ message: M, version: Int16, correlationID: Int32, clientID: String?
+    _ message: M, version: Int16, correlationID: Int32, clientID: Identifier?
 ) throws(EncodeError) -> SharedBytes {
     var header = RequestHeader()
     header.requestApiKey = M.apiKey.rawValue

@@ -131,6 +131,8 @@ public enum DefaultValue: Hashable, Sendable {
 /// The type of a field.
 public indirect enum FieldType: Hashable, Sendable {
     case bool, int8, int16, uint16, int32, uint32, int64, float64, uuid, string, bytes, records
+    /// A string on the wire that names something. It decodes to `Identifier`, which compares bytes.
+    case identifier
     case structure(String)
     case array(FieldType)
 
@@ -152,7 +154,7 @@ public indirect enum FieldType: Hashable, Sendable {
     private static let primitives: [String: FieldType] = [
         "bool": .bool, "int8": .int8, "int16": .int16, "uint16": .uint16, "int32": .int32,
         "uint32": .uint32, "int64": .int64, "float64": .float64, "uuid": .uuid,
-        "string": .string, "bytes": .bytes, "records": .records,
+        "string": .string, "identifier": .identifier, "bytes": .bytes, "records": .records,
     ]
 
     /// The element of an array, or the type itself.
@@ -165,12 +167,15 @@ public indirect enum FieldType: Hashable, Sendable {
         if case .structure(let name) = element { name } else { nil }
     }
 
+    /// Whether the type is encoded as a string.
+    public var isString: Bool { self == .string || self == .identifier }
+
     public var isArray: Bool { if case .array = self { true } else { false } }
 
     /// Whether there is a form on the wire for null.
     public var canBeNull: Bool {
         switch self {
-        case .string, .bytes, .records, .structure, .array: true
+        case .string, .identifier, .bytes, .records, .structure, .array: true
         default: false
         }
     }

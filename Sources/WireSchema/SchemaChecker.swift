@@ -127,7 +127,7 @@ public struct SchemaChecker {
             default: break
             }
         }
-        if field.isInflexible, field.type != .string, field.type != .bytes {
+        if field.isInflexible, !field.type.isString, field.type != .bytes {
             report(field.location, "only strings and bytes can be inflexible")
         }
     }

@@ -46,10 +46,11 @@ extension StructRenderer {
         case .bool, .int8, .int16, .uint16, .int32, .uint32, .int64, .float64, .uuid:
             let read = "try reader.\(reader(field.type))()"
             code.line("\(name) = " + (isErrorCode(field) ? "ErrorCode(rawValue: \(read))" : read))
-        case .string:
+        case .string, .identifier:
+            let type = Self.swiftType(field.type)
             let read = choose(
-                field, "reader.nullableString(flexible: \(compact))",
-                "reader.string(\(quoted), flexible: \(compact))")
+                field, "reader.nullable\(type)(flexible: \(compact))",
+                "reader.\(type.lowercased())(\(quoted), flexible: \(compact))")
             code.line("\(name) = try \(read)")
         case .bytes, .records:
             let read = choose(
@@ -85,7 +86,7 @@ extension StructRenderer {
     ) {
         let name = own(field)
         guard case .structure(let type) = element else {
-            let list = element == .string ? "strings" : element == .uuid ? "uuids" : "integers"
+            let list = element.integerRange == nil ? reader(element) + "s" : "integers"
             let nullable = "reader.nullable\(list.prefix(1).uppercased() + list.dropFirst())"
             let read = choose(
                 field, "\(nullable)(flexible: \(compact))",

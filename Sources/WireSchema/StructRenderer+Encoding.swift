@@ -58,11 +58,12 @@ extension StructRenderer {
             let function = Self.swiftType(field.type).lowercased()
             let value = isErrorCode(field) ? "\(name).rawValue" : name
             code.line("\(writer).\(function == "double" ? "float64" : function)(\(value))")
-        case .string:
+        case .string, .identifier:
+            let type = Self.swiftType(field.type)
             encodeNullable(
                 field, &code,
-                nullable: "try \(writer).nullableString(\(name), \(quoted), flexible: \(compact))"
-            ) { "try \(writer).string(\($0), \(quoted), flexible: \(compact))" }
+                nullable: "try \(writer).nullable\(type)(\(name), \(quoted), flexible: \(compact))"
+            ) { "try \(writer).\(type.lowercased())(\($0), \(quoted), flexible: \(compact))" }
         case .bytes, .records:
             encodeNullable(
                 field, &code,
@@ -124,9 +125,9 @@ extension StructRenderer {
         let name = own(field)
         let elements = { (code: inout CodeWriter, name: String) in
             switch element {
-            case .string:
+            case .string, .identifier:
                 code.line(
-                    "try \(writer).strings("
+                    "try \(writer).\(Self.swiftType(element).lowercased())s("
                         + "\(name), \"\(path).\(field.name)\", flexible: \(compact))"
                 )
             case .structure:

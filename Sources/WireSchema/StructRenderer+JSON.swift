@@ -44,6 +44,7 @@ extension StructRenderer {
         case .float64: "json.float64(\(value))"
         case .uuid: "json.uuid(\(value))"
         case .string: "json.string(\(value))"
+        case .identifier: "json.string(\(value).text)"
         case .bytes, .records: "json.bytes(\(value))"
         case .structure: "\(value).writeJSON(to: &json, version: version)"
         default: "json.integer(\(value))"

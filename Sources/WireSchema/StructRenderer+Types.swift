@@ -32,6 +32,7 @@ extension StructRenderer {
         case .float64: "Double"
         case .uuid: "UUID"
         case .string: "String"
+        case .identifier: "Identifier"
         case .bytes, .records: "SharedBytes"
         case .structure(let name): name
         case .array(let element): "[\(swiftType(element))]"
@@ -54,7 +55,7 @@ extension StructRenderer {
             return isErrorCode(field) ? ".none" : "0"
         case .float64: return "0"
         case .uuid: return ".zero"
-        case .string: return "\"\""
+        case .string, .identifier: return "\"\""
         case .bytes, .records: return ".empty"
         case .structure(let name): return "\(name)()"
         case .array: return "[]"
@@ -69,7 +70,7 @@ extension StructRenderer {
         switch field.type {
         case .array, .bytes, .records:
             return isOptional ? "\(name)?.isEmpty != true" : "!\(name).isEmpty"
-        case .string where field.defaultValue == nil:
+        case .string where field.defaultValue == nil, .identifier where field.defaultValue == nil:
             return isOptional ? "\(name)?.isEmpty != true" : "!\(name).isEmpty"
         case .bool where !isOptional:
             return field.defaultValue == .bool(true) ? "!\(name)" : name
@@ -94,7 +95,7 @@ extension Message {
         case .int32, .uint32: return 4
         case .int64, .float64: return 8
         case .uuid: return 16
-        case .string: return isCompact ? 1 : 2
+        case .string, .identifier: return isCompact ? 1 : 2
         case .bytes, .records, .array: return isCompact ? 1 : 4
         case .structure(let name):
             guard let inner = structures.first(where: { $0.name == name }) else { return 0 }
@@ -104,7 +105,7 @@ extension Message {
                 let isNullStruct = field.nullable?.contains(version) == true
                 if !field.type.isArray, field.type.structureName != nil, isNullStruct {
                     size += 1
-                } else if field.isInflexible, field.type == .string {
+                } else if field.isInflexible, field.type.isString {
                     size += 2
                 } else {
                     size += minimumSize(of: field.type, at: version)

@@ -31,7 +31,7 @@ public enum SwiftRenderer {
 
     private static func usesModel(_ message: Message) -> Bool {
         (message.fields + message.structures.flatMap(\.fields)).contains { field in
-            field.type.element == .uuid || (field.name == "ErrorCode" && field.type == .int16)
+            [.uuid, .identifier].contains(field.type.element) || (field.name == "ErrorCode" && field.type == .int16)
         }
     }
 

@@ -92,7 +92,7 @@ struct Words {
         case .bool:
             guard let value = Bool(String(word)) else { break }
             return .bool(value)
-        case .string:
+        case .string, .identifier:
             guard word.count >= 2, word.first == "\"", word.last == "\"" else { break }
             return .text(String(word.dropFirst().dropLast()))
         default:

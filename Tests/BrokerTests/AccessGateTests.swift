@@ -1,4 +1,5 @@
 import Bytes
+import Model
 import Testing
 import Wire
 
@@ -20,10 +21,10 @@ struct AccessGateTests {
             ("[1:2:3:4:5:6:7:8]:1", "1:2:3:4:5:6:7:8"), ("[::]:1", "0:0:0:0:0:0:0:0"),
         ])
     func `an address is written as rules name it, and survives the way to the controller`(
-        peer: String, host: String
+        peer: String, host: Identifier
     ) {
         #expect(PeerAddress.ruleHost(of: peer) == host)
-        #expect(PeerAddress.text(of: PeerAddress.bytes(of: peer)) == host)
+        #expect(PeerAddress.text(of: PeerAddress.bytes(of: peer)) == host.text)
     }
 
     @Test(arguments: ["", "nowhere", "nowhere:1", "[1:2:3]:1", "1.2.3:4", "[1:2:3:4:5:6:7:8:9]:1"])

@@ -13,11 +13,11 @@ struct ClientQuotasTests {
         Instant.zero + .seconds(100) + .milliseconds(milliseconds)
     }
 
-    private func key(_ client: String) -> ClientQuotas.Key {
+    private func key(_ client: Identifier) -> ClientQuotas.Key {
         .init(limit: .producerByteRate, share: QuotaShare(user: nil, clientID: client))
     }
 
-    private func take(_ bytes: Double, _ client: String = "a", at time: Int64) -> Duration {
+    private func take(_ bytes: Double, _ client: Identifier = "a", at time: Int64) -> Duration {
         quotas.take(bytes, of: key(client), rate: 1000, seconds: 10, at: at(time))
     }
 

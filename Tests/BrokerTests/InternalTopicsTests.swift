@@ -1,4 +1,5 @@
 import Configuration
+import Model
 import Testing
 import WireMessages
 
@@ -6,7 +7,7 @@ import WireMessages
 
 @Suite("A topic that is made because somebody asks for it")
 struct InternalTopicsTests {
-    private func made(_ name: String, _ lines: [String: String] = [:]) -> [String: String] {
+    private func made(_ name: Identifier, _ lines: [String: String] = [:]) -> [String: String] {
         let request = InternalTopics.request(to: name, BrokerSettings(fromFile: lines))
         var facts = ["partitions": "\(request.numPartitions)"]
         facts["replicas"] = "\(request.replicationFactor)"

@@ -9,7 +9,7 @@ extension Shard {
     ///
     /// - Parameter directory: where the metadata has the replicas of broker 1.
     func hear(
-        of name: String, _ id: TopicID, partitionCount: Int32 = 1, isr: [Int32],
+        of name: Identifier, _ id: TopicID, partitionCount: Int32 = 1, isr: [Int32],
         in directory: DirectoryID = .unassigned
     ) throws {
         var (next, delta) = (image, MetadataDelta(from: image))

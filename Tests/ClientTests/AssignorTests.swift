@@ -8,15 +8,15 @@ import Testing
 @Suite("An assignor of classic groups")
 struct AssignorTests {
     func member(
-        _ id: String, _ topics: [String] = ["t"], owns: [TopicPartition] = [],
-        generation: Int32 = 1, instance: String? = nil, rack: String? = nil
+        _ id: Identifier, _ topics: [Identifier] = ["t"], owns: [TopicPartition] = [],
+        generation: Int32 = 1, instance: Identifier? = nil, rack: Identifier? = nil
     ) -> GroupMember {
         GroupMember(
             id: id, instanceID: instance, topics: topics.sorted(), owned: owns.sorted(),
             generation: generation, rack: rack)
     }
 
-    func t(_ numbers: Int32..., topic: String = "t") -> [TopicPartition] {
+    func t(_ numbers: Int32..., topic: Identifier = "t") -> [TopicPartition] {
         numbers.map { TopicPartition(topic, $0) }
     }
 
@@ -75,7 +75,7 @@ struct AssignorTests {
     @Test(arguments: [Assignor.range, .sticky, .cooperativeSticky])
     func `prefers replicas of the member's rack, as far as shares stay even`(_ assignor: Assignor) {
         let members = [member("a", rack: "y"), member("b", rack: "x")]
-        let racks: [Set<String>] = [["x"], ["x"], ["y", "x"], ["y"]]
+        let racks: [Set<Identifier>] = [["x"], ["x"], ["y", "x"], ["y"]]
         let shares = assignor.assign(members, counts: ["t": 4], racks: ["t": racks])
         #expect(shares == ["a": t(2, 3), "b": t(0, 1)])
         let far = assignor.assign(
@@ -105,7 +105,7 @@ struct AssignorTests {
     ) {
         var random = PRNG(seed: seed)
         let counts = Dictionary(
-            uniqueKeysWithValues: (0..<4).map { ("t\($0)", Int32(random.below(12))) })
+            uniqueKeysWithValues: (0..<4).map { (Identifier("t\($0)"), Int32(random.below(12))) })
         var members = (0..<1 + random.below(7)).map { number in
             let topics = counts.keys.sorted().filter { _ in random.below(3) > 0 }
             return member(
@@ -113,7 +113,7 @@ struct AssignorTests {
                 rack: random.below(2) == 0 ? nil : "r\(random.below(3))")
         }
         let racks = counts.mapValues { count in
-            (0..<count).map { _ -> Set<String> in ["r\(random.below(3))"] }
+            (0..<count).map { _ -> Set<Identifier> in ["r\(random.below(3))"] }
         }
         // Cooperative rounds go on until nothing moves.
         for round in 1...4 {
@@ -138,7 +138,7 @@ struct AssignorTests {
     @Test(arguments: 0..<40 as Range<UInt64>)
     func `that is sticky is even when all read the same, and keeps still then`(_ seed: UInt64) {
         var random = PRNG(seed: seed)
-        let counts: [String: Int32] = ["t": Int32(random.below(30)), "u": Int32(random.below(9))]
+        let counts: [Identifier: Int32] = ["t": Int32(random.below(30)), "u": Int32(random.below(9))]
         let all = Assignor.partitions([member("x", ["t", "u"])], counts)
         var members = (0..<1 + random.below(6)).map { member("m\($0)", ["t", "u"]) }
         for partition in all where random.below(2) == 0 {

@@ -26,7 +26,7 @@ struct ConsumerGroupTests {
         var play = try play { $0.remoteAssignor = "range" }
         let join = try play.answerMember(epoch: 4, assigned: [0, 1])
         #expect(join.memberEpoch == 0)
-        #expect(UUID(join.memberID) != nil)
+        #expect(UUID(join.memberID.text) != nil)
         #expect(join.subscribedTopicNames == ["t"])
         #expect(join.serverAssignor == "range")
         #expect(join.rebalanceTimeoutMs == 300_000)
@@ -158,7 +158,7 @@ struct ConsumerGroupTests {
     }
 
     @Test func `says goodbye, or only until later if it is static`() throws {
-        for (instance, epoch) in [(nil, -1), ("i", -2)] as [(String?, Int32)] {
+        for (instance, epoch) in [(nil, -1), ("i", -2)] as [(Identifier?, Int32)] {
             var play = try play { $0.instanceID = instance }
             try play.answerMember(epoch: 1, assigned: [])
             play.core.leave(now: play.now)

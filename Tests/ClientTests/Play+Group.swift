@@ -12,7 +12,7 @@ import WireMessages
 extension Play {
     /// A consumer of group `g` on node 1, with topics of two partitions, all led by node 1.
     static func group(
-        topics: [String: [BrokerID]] = ["t": [1, 1]],
+        topics: [Identifier: [BrokerID]] = ["t": [1, 1]],
         _ changeGroup: (inout GroupConfiguration) -> Void = { _ in },
         consumer change: (inout ConsumerConfiguration) -> Void = { _ in }
     ) -> Play {
@@ -63,15 +63,15 @@ extension Play {
 
     /// Members beside the one of the play.
     struct Other {
-        let id: String
-        var topics = ["t"]
+        let id: Identifier
+        var topics: [Identifier] = ["t"]
         var owned: [TopicPartition] = []
     }
 
     @discardableResult
     mutating func answerJoin(
-        _ code: ErrorCode = .none, generation: Int32 = 1, memberID: String = "me",
-        leader: String = "me", others: [Other] = []
+        _ code: ErrorCode = .none, generation: Int32 = 1, memberID: Identifier = "me",
+        leader: Identifier = "me", others: [Other] = []
     ) throws -> JoinGroupRequest {
         let (item, request) = try question(JoinGroupRequest.self)
         var response = JoinGroupResponse()
@@ -99,7 +99,7 @@ extension Play {
     }
 
     static func subscription(
-        _ topics: [String], _ owned: [TopicPartition], _ generation: Int32
+        _ topics: [Identifier], _ owned: [TopicPartition], _ generation: Int32
     ) -> SharedBytes {
         var message = ConsumerProtocolSubscription()
         message.topics = topics
@@ -131,9 +131,9 @@ extension Play {
     @discardableResult
     mutating func answerSync(
         _ partitions: [TopicPartition]? = nil, _ code: ErrorCode = .none
-    ) throws -> [String: [TopicPartition]] {
+    ) throws -> [Identifier: [TopicPartition]] {
         let (item, request) = try question(SyncGroupRequest.self)
-        var shares: [String: [TopicPartition]] = [:]
+        var shares: [Identifier: [TopicPartition]] = [:]
         for entry in request.assignments {
             shares[entry.memberID] = try Self.partitions(entry.assignment)
         }
@@ -186,7 +186,7 @@ extension Play {
 
     @discardableResult
     mutating func answerMember(
-        _ code: ErrorCode = .none, epoch: Int32 = 1, assigned: [Int32]? = nil, topic: String = "t"
+        _ code: ErrorCode = .none, epoch: Int32 = 1, assigned: [Int32]? = nil, topic: Identifier = "t"
     ) throws -> ConsumerGroupHeartbeatRequest {
         let (item, request) = try question(ConsumerGroupHeartbeatRequest.self)
         var response = ConsumerGroupHeartbeatResponse()

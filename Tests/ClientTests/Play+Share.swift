@@ -11,7 +11,7 @@ import WireMessages
 extension Play {
     /// A share consumer of group `g`, with topics whose leaders are told.
     static func share(
-        topics: [String: [BrokerID]] = ["t": [1, 1]],
+        topics: [Identifier: [BrokerID]] = ["t": [1, 1]],
         _ change: (inout ShareConfiguration) -> Void = { _ in }
     ) -> Play {
         var share = ShareConfiguration(groupID: "g")
@@ -23,7 +23,7 @@ extension Play {
 
     @discardableResult
     mutating func answerShareMember(
-        _ code: ErrorCode = .none, epoch: Int32 = 1, assigned: [Int32]? = nil, topic: String = "t"
+        _ code: ErrorCode = .none, epoch: Int32 = 1, assigned: [Int32]? = nil, topic: Identifier = "t"
     ) throws -> ShareGroupHeartbeatRequest {
         let (item, request) = try question(ShareGroupHeartbeatRequest.self)
         var response = ShareGroupHeartbeatResponse()

@@ -26,9 +26,9 @@ struct Play {
     struct Cluster {
         var nodes: [BrokerID] = [1, 2, 3]
         /// Leaders by partition.
-        var topics: [String: [BrokerID]] = [:]
+        var topics: [Identifier: [BrokerID]] = [:]
         /// What is said of topics that are not there.
-        var refusals: [String: ErrorCode] = [:]
+        var refusals: [Identifier: ErrorCode] = [:]
         var epochs: [TopicPartition: LeaderEpoch] = [:]
         var unreachable: Set<BrokerID> = []
         /// Their machines are gone: a connection neither comes to be nor is refused.
@@ -45,7 +45,7 @@ struct Play {
         /// False: metadata requests wait in `asked` too.
         var answersMetadata = true
 
-        func id(of topic: String) -> UUID {
+        func id(of topic: Identifier) -> UUID {
             UUID(high: 77, low: UInt64(topic.utf8.reduce(1000) { $0 * 31 + UInt64($1) }))
         }
         static func port(of node: BrokerID) -> UInt16 { UInt16(9000 + node.rawValue) }
@@ -260,7 +260,7 @@ struct Play {
 
 extension Play {
     mutating func send(
-        _ topic: String, _ partition: Int32?, key: String? = nil, value: String = "v",
+        _ topic: Identifier, _ partition: Int32?, key: String? = nil, value: String = "v",
         token: UInt64 = 0
     ) throws -> AppendOutcome {
         try core.send(

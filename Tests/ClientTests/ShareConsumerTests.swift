@@ -16,7 +16,7 @@ struct ShareConsumerTests {
         try play.run()
         try play.answerCoordinator()
         let join = try play.answerShareMember(epoch: 3, assigned: [0])
-        #expect(UUID(join.memberID) != nil)
+        #expect(UUID(join.memberID.text) != nil)
         #expect((join.memberEpoch, join.rackID, join.subscribedTopicNames) == (0, "a", ["t"]))
         try play.pass(.milliseconds(5_100))
         let plain = try play.answerShareMember(epoch: 3)

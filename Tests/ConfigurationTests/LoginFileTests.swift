@@ -1,4 +1,5 @@
 import Configuration
+import Model
 import Testing
 
 @Suite("A file of logins")
@@ -25,7 +26,7 @@ struct LoginFileTests {
                 listener.name.controller.plain.sasl.jaas.config=mine
                 """)
         properties.takeLogins(from: try LoginFile(parsing: file))
-        func options(_ listener: String, _ mechanism: String) throws -> [String: String]? {
+        func options(_ listener: String, _ mechanism: String) throws -> [Identifier: String]? {
             let text = properties["listener.name.\(listener).\(mechanism).sasl.jaas.config"]
             return try text.map { try LoginModule(parsing: $0).options }
         }

@@ -73,7 +73,7 @@ struct Cluster {
     }
 
     func request(
-        _ broker: BrokerID, incarnation: UInt64 = 1, rack: String? = nil, isMartlet: Bool = true,
+        _ broker: BrokerID, incarnation: UInt64 = 1, rack: Identifier? = nil, isMartlet: Bool = true,
         directories: Int = 1, previousEpoch: BrokerEpoch = .none
     ) -> BrokerEnrollment {
         var features = BootstrapRecords.supported
@@ -107,7 +107,7 @@ struct Cluster {
     }
 
     /// Registers brokers and unfences them.
-    mutating func start(_ brokers: [BrokerID], rack: (BrokerID) -> String? = { _ in nil }) throws {
+    mutating func start(_ brokers: [BrokerID], rack: (BrokerID) -> Identifier? = { _ in nil }) throws {
         for broker in brokers {
             try register(request(broker, rack: rack(broker)))
             try beat(broker)
@@ -132,7 +132,7 @@ struct Cluster {
 
     @discardableResult
     mutating func create(
-        _ name: String, _ assignments: [[BrokerID]], configs: [(String, String)] = []
+        _ name: Identifier, _ assignments: [[BrokerID]], configs: [(String, String)] = []
     ) throws -> TopicID {
         let topic = NewTopic(
             name: name,
@@ -142,14 +142,14 @@ struct Cluster {
         return try results[0].outcome.get().id
     }
 
-    func partition(_ topic: String, _ number: Int32 = 0) -> PartitionImage? {
+    func partition(_ topic: Identifier, _ number: Int32 = 0) -> PartitionImage? {
         image.partition(TopicPartition(topic, number))
     }
 
     /// A leader changes the ISR of a partition.
     @discardableResult
     mutating func alter(
-        _ topic: String, _ number: Int32 = 0, isr: [BrokerID], by broker: BrokerID? = nil,
+        _ topic: Identifier, _ number: Int32 = 0, isr: [BrokerID], by broker: BrokerID? = nil,
         leaderEpoch: LeaderEpoch? = nil, partitionEpoch: PartitionEpoch? = nil, recovery: Int8 = 0,
         epochs: [BrokerID: BrokerEpoch] = [:]
     ) throws -> ErrorCode {

@@ -188,7 +188,7 @@ struct RandomFailureTests {
 
     /// A leader that knows the present state asks for some ISR.
     private func alterSomething(_ cluster: inout Cluster, _ chance: inout PRNG) throws {
-        let topic = "t\(chance.below(4))"
+        let topic: Identifier = "t\(chance.below(4))"
         let number = Int32(chance.below(5))
         guard let partition = cluster.partition(topic, number), let leader = partition.leader else {
             return

@@ -17,7 +17,7 @@ struct MutationQuotaTests {
         }
     }
 
-    private func topic(_ name: String, _ partitions: Int32) -> NewTopic {
+    private func topic(_ name: Identifier, _ partitions: Int32) -> NewTopic {
         NewTopic(name: name, partitions: partitions, replicationFactor: 1)
     }
 
@@ -39,7 +39,7 @@ struct MutationQuotaTests {
     @Test func `adds and deletes partitions until it is reached`() throws {
         var cluster = Cluster()
         try cluster.start([1])
-        for name in ["a", "b", "c"] { try cluster.create(name, [[1], [1]]) }
+        for name in ["a", "b", "c"] { try cluster.create(Identifier(name), [[1], [1]]) }
         let quota = Quota()
         let grown = cluster.take(
             cluster.controller.createPartitions(

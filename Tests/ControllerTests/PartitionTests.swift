@@ -177,7 +177,7 @@ struct ElectionTests {
         try cluster.create("safe", [[1, 2]])
         try cluster.create(
             "loose", [[1, 2]], configs: [("unclean.leader.election.enable", "true")])
-        for topic in ["safe", "loose"] { try cluster.alter(topic, isr: [1]) }
+        for topic in ["safe", "loose"] { try cluster.alter(Identifier(topic), isr: [1]) }
         try cluster.beat(1, fence: true)
         #expect(cluster.partition("safe")?.line == "leader -1 isr 1")
         #expect(cluster.partition("loose")?.line == "leader 2 isr 2")

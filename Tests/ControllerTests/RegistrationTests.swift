@@ -214,12 +214,12 @@ struct RegistrationTests {
             try cluster.register(request)
             try cluster.beat(3)
             for topic in ["plain", "disk"] {
-                if cluster.partition(topic) == nil {
+                if cluster.partition(Identifier(topic)) == nil {
                     let own = topic == "disk" ? [("flush.before.ack", "true")] : []
                     try cluster.create(
-                        topic, [[1, 2, 3]], configs: own + [("min.insync.replicas", "3")])
+                        Identifier(topic), [[1, 2, 3]], configs: own + [("min.insync.replicas", "3")])
                 }
-                try cluster.alter(topic, isr: [1, 2, 3])
+                try cluster.alter(Identifier(topic), isr: [1, 2, 3])
             }
             cluster.controller.connectionLost(by: 3, wasClosed: true, now: cluster.now)
             request.previousEpoch = try #require(cluster.image.broker(3)?.epoch)

@@ -9,12 +9,12 @@ import Testing
 
 @Suite("A change of SCRAM credentials")
 struct ScramTests {
-    private func key(_ user: String, _ mechanism: Int8 = 1) -> ScramKey {
+    private func key(_ user: Identifier, _ mechanism: Int8 = 1) -> ScramKey {
         ScramKey(user: user, mechanism: mechanism)
     }
 
     private func credential(
-        _ user: String, _ mechanism: Int8 = 1, iterations: Int32 = 4096, saltCount: Int = 20
+        _ user: Identifier, _ mechanism: Int8 = 1, iterations: Int32 = 4096, saltCount: Int = 20
     ) -> ScramAlteration {
         var record = UserScramCredentialRecord()
         record.name = user

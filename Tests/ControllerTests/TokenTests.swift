@@ -25,8 +25,8 @@ struct TokenTests {
 
     @discardableResult
     private func issue(
-        _ id: String, in cluster: inout Cluster, for owner: String = "User:ann",
-        by requester: String = "User:ann", renewers: [String] = ["User:rob"],
+        _ id: Identifier, in cluster: inout Cluster, for owner: Identifier = "User:ann",
+        by requester: Identifier = "User:ann", renewers: [Identifier] = ["User:rob"],
         lifetime: Duration? = nil, at now: Timestamp = 1_000
     ) throws -> DelegationTokenRecord {
         let token = NewToken(
@@ -84,11 +84,11 @@ struct TokenTests {
                 == .delegationTokenNotFound)
         for other in ["User:admin", "User:eve", "ann"] {
             #expect(
-                refusal { _ = try cluster.controller.renewToken("t", by: other, for: nil, at: 0) }
+                refusal { _ = try cluster.controller.renewToken("t", by: Identifier(other), for: nil, at: 0) }
                     == .delegationTokenOwnerMismatch)
             #expect(
                 refusal {
-                    _ = try cluster.controller.expireToken("t", by: other, after: nil, at: 0)
+                    _ = try cluster.controller.expireToken("t", by: Identifier(other), after: nil, at: 0)
                 }
                     == .delegationTokenOwnerMismatch)
         }
@@ -126,7 +126,7 @@ struct TokenTests {
     @Test func `does not name without end, and nobody has too many`() throws {
         var cluster = cluster()
         let many = (0..<1_000).map { "User:somebody-with-a-long-name-\($0)" }
-        #expect(refusal { try issue("t", in: &cluster, renewers: many) } == .policyViolation)
+        #expect(refusal { try issue("t", in: &cluster, renewers: many.map(Identifier.init)) } == .policyViolation)
         var token = DelegationTokenRecord(owner: "User:ann", requester: "User:ann")
         cluster.append(
             (0..<Controller.tokensOfRequesterMax).map { number in

@@ -38,7 +38,7 @@ struct TopicTests {
             (NewTopic(name: ""), .invalidTopicException),
             (NewTopic(name: ".."), .invalidTopicException),
             (NewTopic(name: "with space"), .invalidTopicException),
-            (NewTopic(name: String(repeating: "x", count: 250)), .invalidTopicException),
+            (NewTopic(name: Identifier(String(repeating: "x", count: 250))), .invalidTopicException),
             (NewTopic(name: "a_b"), .invalidTopicException),
             (NewTopic(name: "__cluster_metadata"), .topicAuthorizationFailed),
             (NewTopic(name: "a.b"), .topicAlreadyExists),
@@ -224,7 +224,7 @@ struct TopicTests {
 @Suite("Placement")
 struct PlacementTests {
     private func brokers(
-        _ racks: [String?], fenced: Set<Int32> = [], leaving: Set<Int32> = []
+        _ racks: [Identifier?], fenced: Set<Int32> = [], leaving: Set<Int32> = []
     ) -> [BrokerRegistration] {
         racks.enumerated().map { index, rack in
             let id = Int32(index)
@@ -255,7 +255,7 @@ struct PlacementTests {
     @Test func `puts the replicas of a partition on different racks`() {
         for seed in 0..<20 as Range<UInt64> {
             var chance = PRNG(seed: seed)
-            let racks = ["a", "a", "b", "b", "c", "c"]
+            let racks: [Identifier?] = ["a", "a", "b", "b", "c", "c"]
             var placer = ReplicaPlacer(brokers(racks), chance: &chance)
             var counts: [BrokerID: Int] = [:]
             for _ in 0..<60 {

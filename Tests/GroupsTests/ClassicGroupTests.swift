@@ -11,7 +11,7 @@ struct ClassicGroupTests {
         let first = play.joined(play.join())
         #expect(first?.error == .memberIdRequired)
         let id = first?.memberID ?? ""
-        #expect(id.hasPrefix("c-") && id.count == 38)
+        #expect(id.hasPrefix("c-") && id.text.count == 38)
         let ticket = play.join("g", id)
         play.pass(.milliseconds(2_900))
         #expect(play.joined(ticket) == nil)
@@ -195,7 +195,7 @@ struct ClassicGroupTests {
     @Test func `chooses what most members like best among what all speak`() {
         let play = Play()
         let lists = [["a", "b", "c"], ["b", "c"], ["c", "b"], ["b", "c", "a"]]
-        let tickets = lists.map { play.join(protocols: $0, takesMemberID: false) }
+        let tickets = lists.map { play.join(protocols: $0.map(Identifier.init), takesMemberID: false) }
         play.pass(.seconds(10))
         #expect(play.joined(tickets[0])?.protocolName == "b")
     }

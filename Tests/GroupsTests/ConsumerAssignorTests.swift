@@ -5,7 +5,7 @@ import Testing
 
 @Suite("An assignor of consumer groups")
 struct ConsumerAssignorTests {
-    private func topic(_ place: UInt64, _ count: Int32, racks: [Set<String>] = [])
+    private func topic(_ place: UInt64, _ count: Int32, racks: [Set<Identifier>] = [])
         -> AssignableTopic
     {
         AssignableTopic(
@@ -14,8 +14,8 @@ struct ConsumerAssignorTests {
     }
 
     private func member(
-        _ id: String, _ topics: [AssignableTopic], current: PartitionSet = PartitionSet(),
-        rack: String? = nil
+        _ id: Identifier, _ topics: [AssignableTopic], current: PartitionSet = PartitionSet(),
+        rack: Identifier? = nil
     ) -> AssignableMember {
         AssignableMember(
             id: id, instanceID: nil, rack: rack, topics: Set(topics.map(\.id)), current: current)
@@ -29,7 +29,7 @@ struct ConsumerAssignorTests {
         let three = ["a", "b", "c"].map { member($0, topics, current: first[$0] ?? PartitionSet()) }
         let second = ConsumerAssignor.uniform.assign(three, topics)
         #expect(second.values.map(\.count) == [3, 3, 3])
-        for id in ["a", "b"] {
+        for id in ["a", "b"] as [Identifier] {
             #expect(second[id]?.subtracting(first[id] ?? PartitionSet()).isEmpty == true)
         }
     }
@@ -44,7 +44,7 @@ struct ConsumerAssignorTests {
     }
 
     @Test func `uniform prefers replicas of the member's rack`() {
-        let racks: [Set<String>] = [["x"], ["y"], ["x"], ["y"]]
+        let racks: [Set<Identifier>] = [["x"], ["y"], ["x"], ["y"]]
         let one = topic(1, 4, racks: racks)
         let result = ConsumerAssignor.uniform.assign(
             [member("a", [one], rack: "y"), member("b", [one], rack: "x")], [one])
@@ -59,7 +59,7 @@ struct ConsumerAssignorTests {
 
     @Test func `uniform follows racks that change, and moves no more than that`() {
         let before = topic(1, 6, racks: [["x"], ["y"], ["x"], ["y"], ["x"], ["y"]])
-        func members(_ current: [String: PartitionSet]) -> [AssignableMember] {
+        func members(_ current: [Identifier: PartitionSet]) -> [AssignableMember] {
             [("a", "x"), ("b", "y")].map {
                 member($0, [before], current: current[$0] ?? PartitionSet(), rack: $1)
             }
@@ -77,8 +77,8 @@ struct ConsumerAssignorTests {
     @Test func `uniform does not move what is far and would only be far elsewhere`() {
         // All replicas are in one rack, whose member has its share: the rest stays as it is.
         let one = topic(1, 6, racks: Array(repeating: ["x"], count: 6))
-        let racked = ["x", "y", "z"]
-        var current: [String: PartitionSet] = [:]
+        let racked: [Identifier] = ["x", "y", "z"]
+        var current: [Identifier: PartitionSet] = [:]
         for (number, rack) in racked.enumerated() {
             current[rack] = PartitionSet([(one.id, [Int32(2 * number), Int32(2 * number + 1)])])
         }
@@ -91,14 +91,14 @@ struct ConsumerAssignorTests {
     @Test(arguments: 0..<20 as Range<UInt64>)
     func `uniform comes to rest, whatever the racks`(seed: UInt64) {
         var chance = PRNG(seed: seed)
-        let names = ["x", "y", "z"]
+        let names: [Identifier] = ["x", "y", "z"]
         let topics = (1...3).map { place in
             let count = 1 + chance.below(12)
             return topic(
                 UInt64(place), Int32(count),
                 racks: (0..<count).map { _ in Set((0..<2).map { _ in names[chance.below(3)] }) })
         }
-        func assign(_ current: [String: PartitionSet]) -> [String: PartitionSet] {
+        func assign(_ current: [Identifier: PartitionSet]) -> [Identifier: PartitionSet] {
             let members = (0..<4).map { number in
                 member(
                     "m\(number)", topics, current: current["m\(number)"] ?? PartitionSet(),
@@ -115,7 +115,7 @@ struct ConsumerAssignorTests {
     @Test func `range prefers them too, and keeps topics together that are consumed together`() {
         let one = topic(1, 4, racks: [["x"], ["y"], ["x"], ["y"]])
         let alike = topic(2, 4, racks: one.racks)
-        let racked = [member("a", [one, alike], rack: "y"), member("b", [one, alike], rack: "x")]
+        let racked: [Identifier] = [member("a", [one, alike], rack: "y"), member("b", [one, alike], rack: "x")]
         let near = ConsumerAssignor.range.assign(racked, [one, alike])
         for each in [one, alike] {
             #expect(near["a"]?.byTopic[each.id] == [1, 3])
@@ -141,7 +141,7 @@ struct ConsumerAssignorTests {
     func `assigns each partition that anybody takes exactly once`(seed: UInt64) {
         var chance = PRNG(seed: seed)
         let topics = (1...4).map { topic(UInt64($0), Int32(1 + chance.below(20))) }
-        var before: [String: PartitionSet] = [:]
+        var before: [Identifier: PartitionSet] = [:]
         for _ in 0..<10 {
             let members = (0..<1 + chance.below(6)).map { number in
                 let some = topics.filter { _ in chance.below(3) > 0 }

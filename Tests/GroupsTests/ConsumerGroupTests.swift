@@ -265,7 +265,7 @@ struct ConsumerGroupTests {
         #expect(one.owned.isEmpty)
         #expect(play.resolutions == ["g"])
         #expect(play.shard.patterns(of: "g").map(\.pattern) == ["t.*"])
-        func found(_ topics: [String]) {
+        func found(_ topics: [Identifier]) {
             play.perform(
                 play.shard.resolved(
                     "g", [("t.*", topics), ("old", ["u"])], version: 1, now: play.now,
@@ -356,7 +356,7 @@ struct ConsumerGroupTests {
         for _ in 0..<2 { play.beat(&one) }
         #expect((one.owned.count, one.epoch) == (3, 2))
         play.beat(&two)
-        func codes(_ member: String, _ play: Play) -> [GroupReply?] {
+        func codes(_ member: Identifier, _ play: Play) -> [GroupReply?] {
             all.map { play.commit("g", MemberClaim(member, generation: 1), key: $0) }
         }
         let expected: [GroupReply?] = all.map {
@@ -410,7 +410,7 @@ struct ConsumerGroupTests {
             default:
                 guard !consumers.isEmpty else { continue }
                 let index = chance.below(consumers.count)
-                let topics =
+                let topics: [Identifier]? =
                     chance.below(8) == 0 ? [["t"], ["t", "u"], ["u"]][chance.below(3)] : nil
                 play.beat(&consumers[index], topics: topics)
                 #expect(consumers[index].error == .none, "step \(step)")
@@ -440,7 +440,7 @@ struct ConsumerGroupTests {
     }
 
     private func expectOneOwner(_ consumers: [Consumer], _ step: Int) {
-        var owners: [PartitionKey: String] = [:]
+        var owners: [PartitionKey: Identifier] = [:]
         for consumer in consumers {
             for key in consumer.owned.keys {
                 #expect(owners[key] == nil, "\(key) has two owners at step \(step)")

@@ -6,8 +6,8 @@ import Model
 
 /// A consumer of the new protocol, which does what it is told: it gives up and takes over at once.
 struct Consumer {
-    let id: String
-    var instance: String?
+    let id: Identifier
+    var instance: Identifier?
     var epoch: Int32 = 0
     var owned = PartitionSet()
     var error = ErrorCode.none
@@ -17,7 +17,7 @@ struct Consumer {
 
 extension Play {
     /// Topics with their numbers of partitions; the id of topic `t` is that of its place.
-    static func image(_ topics: [(name: String, partitions: Int32)]) throws -> MetadataImage {
+    static func image(_ topics: [(name: Identifier, partitions: Int32)]) throws -> MetadataImage {
         var image = MetadataImage()
         for (place, topic) in topics.enumerated() {
             var record = TopicRecord()
@@ -42,7 +42,7 @@ extension Play {
 
     /// A group sets something for itself.
     static func set(
-        _ name: String, _ value: String, of group: String = "g", in image: inout MetadataImage
+        _ name: String, _ value: String, of group: Identifier = "g", in image: inout MetadataImage
     ) throws {
         var record = ConfigRecord()
         record.resourceType = ConfigResourceKind.group.rawValue
@@ -54,7 +54,7 @@ extension Play {
 
     /// One heartbeat; the first says everything.
     func beat(
-        _ consumer: inout Consumer, in group: String = "g", topics: [String]? = nil,
+        _ consumer: inout Consumer, in group: Identifier = "g", topics: [Identifier]? = nil,
         change: (inout ConsumerHeartbeat) -> Void = { _ in }
     ) {
         var request = ConsumerHeartbeat(group)

@@ -70,7 +70,7 @@ struct ConsumerTimesTests {
         play.beat(&one)
         play.beat(&two)
         for id in ["1", "2"] {
-            var leaving = Consumer(id: id, epoch: ConsumerMember.leaveEpoch)
+            var leaving = Consumer(id: Identifier(id), epoch: ConsumerMember.leaveEpoch)
             play.beat(&leaving)
         }
         play.pass(.seconds(2))

@@ -10,12 +10,12 @@ import Testing
 /// A consumer of the classic protocol in whatever group it meets: it does what it is told, giving up everything
 /// before it joins again.
 private struct ClassicConsumer {
-    var id = ""
+    var id: Identifier = ""
     var generation: Int32 = -1
-    var instance: String?
+    var instance: Identifier?
     var error = ErrorCode.none
     /// Topic and partitions, as its assignment says.
-    var owned: [String: [Int32]] = [:]
+    var owned: [Identifier: [Int32]] = [:]
     var count: Int { owned.values.reduce(0) { $0 + $1.count } }
 }
 
@@ -92,7 +92,7 @@ struct MixedGroupTests {
         return members
     }
 
-    private static func assignment(_ topics: [String: [Int32]], userData: String = "")
+    private static func assignment(_ topics: [Identifier: [Int32]], userData: String = "")
         -> SharedBytes
     {
         var value = ConsumerProtocolAssignment()

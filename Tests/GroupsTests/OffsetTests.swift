@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Committed offsets")
 struct OffsetTests {
-    private func offset(_ play: Play, _ group: String = "g") -> Int64? {
+    private func offset(_ play: Play, _ group: Identifier = "g") -> Int64? {
         play.shard.offset(of: group, "t", nil, 0)?.offset.rawValue
     }
 

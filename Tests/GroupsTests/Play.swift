@@ -22,9 +22,9 @@ final class Play {
     private(set) var now: Instant
     private(set) var log: [GroupRecord] = []
     /// Groups whose patterns are to be matched.
-    private(set) var resolutions: [String] = []
+    private(set) var resolutions: [Identifier] = []
     /// Groups whose targets are to be made away from the loop, and what it takes.
-    private(set) var targetsWanted: [String] = []
+    private(set) var targetsWanted: [Identifier] = []
     var tasks: [TargetTask] = []
     var keeper = ShareStateKeeper()
     private(set) var replies: [Ticket: GroupReply] = [:]
@@ -78,7 +78,7 @@ final class Play {
 
     /// The marker of a transaction's end comes into the log.
     @discardableResult
-    func end(_ producer: ProducerID, isCommit: Bool) -> [String] {
+    func end(_ producer: ProducerID, isCommit: Bool) -> [Identifier] {
         stored.append(.end(producer, isCommit: isCommit))
         return shard.transactionEnded(producer, isCommit: isCommit)
     }
@@ -156,8 +156,8 @@ final class Play {
     // MARK: What clients do
 
     func join(
-        _ group: String = "g", _ member: String = "", instance: String? = nil,
-        protocols: [String] = ["range"], takesMemberID: Bool = true,
+        _ group: Identifier = "g", _ member: Identifier = "", instance: Identifier? = nil,
+        protocols: [Identifier] = ["range"], takesMemberID: Bool = true,
         change: (inout JoinRequest) -> Void = { _ in }
     ) -> Ticket {
         var request = JoinRequest(group)
@@ -175,8 +175,8 @@ final class Play {
     }
 
     func sync(
-        _ group: String = "g", _ member: String, _ generation: Int32,
-        _ assignments: [String: String] = [:]
+        _ group: Identifier = "g", _ member: Identifier, _ generation: Int32,
+        _ assignments: [Identifier: String] = [:]
     ) -> Ticket {
         var request = SyncRequest(group)
         request.member = MemberClaim(member, generation: generation)
@@ -187,7 +187,7 @@ final class Play {
     }
 
     func heartbeat(
-        _ group: String = "g", _ member: String, _ generation: Int32, instance: String? = nil
+        _ group: Identifier = "g", _ member: Identifier, _ generation: Int32, instance: Identifier? = nil
     ) -> ErrorCode? {
         let claim = MemberClaim(member, instanceID: instance, generation: generation)
         let ticket = ask { $0.heartbeat(group, claim, $1, now: $2, time: $3) }
@@ -196,8 +196,8 @@ final class Play {
     }
 
     func commit(
-        _ group: String = "g", _ claim: MemberClaim = MemberClaim(""), _ offset: Int64 = 5,
-        topic: String = "t", key: PartitionKey = PartitionKey(.zero, 0), metadata: String = "m",
+        _ group: Identifier = "g", _ claim: MemberClaim = MemberClaim(""), _ offset: Int64 = 5,
+        topic: Identifier = "t", key: PartitionKey = PartitionKey(.zero, 0), metadata: String = "m",
         retention: Duration? = nil
     ) -> GroupReply? {
         var request = OffsetCommit(group, claim)
@@ -221,25 +221,25 @@ final class Play {
     }
 
     /// A group with that many members, stable at generation 1; their ids in order of joining.
-    func stable(_ count: Int = 1, group: String = "g") -> [String] {
+    func stable(_ count: Int = 1, group: Identifier = "g") -> [Identifier] {
         let first = (0..<count).map { _ in join(group, takesMemberID: false) }
         pass(.seconds(10))
         let ids = first.compactMap { joined($0)?.memberID }
         for (index, id) in ids.enumerated().reversed() {
-            var shares: [String: String] = [:]
+            var shares: [Identifier: String] = [:]
             if index == 0 { for other in ids { shares[other] = "to \(other)" } }
             _ = sync(group, id, 1, shares)
         }
         return ids
     }
 
-    static func subscription(_ topics: [String]) -> SharedBytes {
+    static func subscription(_ topics: [Identifier]) -> SharedBytes {
         var writer = ByteWriter(capacity: 64)
         writer.int16(0)
         writer.int32(Int32(topics.count))
         for topic in topics {
             writer.int16(Int16(topic.utf8.count))
-            writer.utf8(topic)
+            writer.utf8(topic.text)
         }
         writer.int32(-1)
         return writer.finish()

@@ -273,11 +273,11 @@ struct ShareGroupTests {
         _ = play.commit("offsets")
         for other in ["g", "offsets"] {
             one.epoch = 0
-            play.beat(&one, in: other)
+            play.beat(&one, in: Identifier(other))
             #expect(one.error == .groupIdNotFound)
-            #expect(play.shard.describeShare(other) == nil)
+            #expect(play.shard.describeShare(Identifier(other)) == nil)
         }
-        let listed = play.shard.listing.map { [$0.id, $0.type, $0.state] }
+        let listed = play.shard.listing.map { [$0.id.text, $0.type, $0.state] }
         #expect(
             listed == [
                 ["g", "consumer", "Stable"], ["offsets", "classic", "Empty"],

@@ -10,7 +10,7 @@ struct ShareStateKeeper {
         let start: Int64
     }
 
-    var states: [String: [PartitionKey: State]] = [:]
+    var states: [Identifier: [PartitionKey: State]] = [:]
     /// They do not answer.
     var isSilent = false
     /// They refuse everything with this.
@@ -43,7 +43,7 @@ struct ShareStateKeeper {
 
 /// A member of a share group, which does what it is told.
 struct ShareConsumer {
-    let id: String
+    let id: Identifier
     var epoch: Int32 = 0
     var owned = PartitionSet()
     var error = ErrorCode.none
@@ -71,7 +71,7 @@ extension Play {
 
     /// One heartbeat; the first says everything.
     func beat(
-        _ consumer: inout ShareConsumer, in group: String = "s", topics: [String]? = nil,
+        _ consumer: inout ShareConsumer, in group: Identifier = "s", topics: [Identifier]? = nil,
         change: (inout ShareHeartbeat) -> Void = { _ in }
     ) {
         var request = ShareHeartbeat(group)
@@ -91,7 +91,7 @@ extension Play {
     }
 
     /// A member of share group `s` that has joined and has its partitions.
-    func shareConsumer(_ id: String, topics: [String] = ["t"]) -> ShareConsumer {
+    func shareConsumer(_ id: Identifier, topics: [Identifier] = ["t"]) -> ShareConsumer {
         var consumer = ShareConsumer(id: id)
         beat(&consumer, topics: topics)
         beat(&consumer)
@@ -109,7 +109,7 @@ extension Play {
         return codes
     }
 
-    func delete(_ group: String) -> Ticket {
+    func delete(_ group: Identifier) -> Ticket {
         ask { $0.delete(group, $1, now: $2, time: $3) }
     }
 }

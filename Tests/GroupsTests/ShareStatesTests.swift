@@ -11,16 +11,16 @@ struct ShareStatesTests {
 
     init() throws { play = Play(image: try Play.image([("t", 3), ("u", 2)])) }
 
-    private func key(_ topic: String, _ partition: Int32) throws -> PartitionKey {
+    private func key(_ topic: Identifier, _ partition: Int32) throws -> PartitionKey {
         PartitionKey(try #require(play.shard.image.topicID(named: topic)), partition)
     }
 
-    private func alter(_ offsets: [(String, Int32, Int64)], of group: String = "s") -> Ticket {
+    private func alter(_ offsets: [(Identifier, Int32, Int64)], of group: Identifier = "s") -> Ticket {
         let wanted = offsets.map { ShareOffset(TopicPartition($0, $1), Offset($2)) }
         return play.ask { $0.alter(group, to: wanted, $1, now: $2, time: $3) }
     }
 
-    private func forget(_ topics: [String]) -> Ticket {
+    private func forget(_ topics: [Identifier]) -> Ticket {
         play.ask { $0.deleteOffsets(ofShare: "s", topics, $1, now: $2, time: $3) }
     }
 

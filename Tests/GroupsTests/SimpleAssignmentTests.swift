@@ -12,7 +12,7 @@ struct SimpleAssignmentTests {
     }
 
     private func member(
-        _ name: String, _ topics: UInt64..., has current: PartitionSet = PartitionSet()
+        _ name: Identifier, _ topics: UInt64..., has current: PartitionSet = PartitionSet()
     ) -> AssignableMember {
         AssignableMember(
             id: name, instanceID: nil, rack: nil, topics: Set(topics.map(id)), current: current)
@@ -41,13 +41,13 @@ struct SimpleAssignmentTests {
 
     @Test func `moves nothing when nothing has changed, and little when somebody comes or goes`() {
         let all = topics(7)
-        func share(_ had: [String: PartitionSet], _ names: String...) -> [String: PartitionSet] {
+        func share(_ had: [Identifier: PartitionSet], _ names: Identifier...) -> [Identifier: PartitionSet] {
             let members = names.map { member($0, 0, has: had[$0] ?? PartitionSet()) }
             let shares = SimpleAssignment(members, all).result
             return Dictionary(uniqueKeysWithValues: zip(names, shares))
         }
         /// Whether everybody still has what it had in `less`.
-        func keeps(_ less: [String: PartitionSet], in more: [String: PartitionSet]) -> Bool {
+        func keeps(_ less: [Identifier: PartitionSet], in more: [Identifier: PartitionSet]) -> Bool {
             less.allSatisfy { more[$0.key]?.union($0.value) == more[$0.key] }
         }
         let had = share([:], "a", "b", "c")

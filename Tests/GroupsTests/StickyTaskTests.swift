@@ -13,7 +13,7 @@ struct StickyTaskTests {
         var standbys: Int
 
         /// The tasks are shared out, and that is what the threads had next time.
-        mutating func share(tags: [String] = []) -> [String: StreamsTasks] {
+        mutating func share(tags: [Identifier] = []) -> [Identifier: StreamsTasks] {
             let shares = StickyTaskAssignment(threads)
                 .result(parts, standbyCount: standbys, tags: tags)
             threads = threads.map {
@@ -33,15 +33,15 @@ struct StickyTaskTests {
     }
 
     private static func thread(
-        _ number: Int, of process: Int, tags: [String: String] = [:]
+        _ number: Int, of process: Int, tags: [Identifier: Identifier] = [:]
     ) -> AssignableThread {
         AssignableThread(
-            id: "m" + String(number + 100), processID: "p\(process)", tags: tags,
+            id: "m\(number + 100)", processID: "p\(process)", tags: tags,
             current: StreamsTasks())
     }
 
     /// What must hold of every assignment.
-    private func check(_ shares: [String: StreamsTasks], _ world: World) {
+    private func check(_ shares: [Identifier: StreamsTasks], _ world: World) {
         let active = shares.values.flatMap(\.active)
         #expect(active.count == world.all.count, "every task is active once")
         #expect(Set(active) == world.all)
@@ -51,7 +51,7 @@ struct StickyTaskTests {
             shares[$0.id]?.active.intersection(world.stateful).count ?? 0
         }
         #expect((stateful.max() ?? 0) - (stateful.min() ?? 0) <= 1, "so are those with state")
-        var places: [TaskID: [String]] = [:]
+        var places: [TaskID: [Identifier]] = [:]
         for thread in world.threads {
             for task in shares[thread.id]?.all ?? [] {
                 places[task, default: []].append(thread.processID)

@@ -9,7 +9,7 @@ import Testing
 struct StreamsGroupTests {
     private func play(
         _ settings: GroupSettings = Play.promptStreams,
-        _ topics: [(name: String, partitions: Int32)] = [("t", 4)]
+        _ topics: [(name: Identifier, partitions: Int32)] = [("t", 4)]
     ) throws -> Play {
         Play(settings, image: try Play.image(topics))
     }
@@ -376,7 +376,7 @@ struct StreamsGroupTests {
         let play = try play()
         var one = StreamsThread("one")
         play.beat(&one)
-        func commit(_ member: String, _ epoch: Int32, _ partition: Int32) -> GroupReply? {
+        func commit(_ member: Identifier, _ epoch: Int32, _ partition: Int32) -> GroupReply? {
             play.commit(
                 "a", MemberClaim(member, generation: epoch), key: PartitionKey(.zero, partition))
         }

@@ -6,11 +6,11 @@ import Model
 
 /// A thread of a Kafka Streams application, which does what it is told: it gives up and takes over at once.
 struct StreamsThread {
-    let id: String
-    var process: String
-    var instance: String?
+    let id: Identifier
+    var process: Identifier
+    var instance: Identifier?
     var endpoint: StreamsEndpoint?
-    var tags: [String: String] = [:]
+    var tags: [Identifier: Identifier] = [:]
     var epoch: Int32 = 0
     var owned = StreamsTasks()
     var endpointEpoch: Int32 = -1
@@ -18,7 +18,7 @@ struct StreamsThread {
     var message: String?
     var reply = StreamsHeartbeatReply()
 
-    init(_ id: String, process: String? = nil, instance: String? = nil) {
+    init(_ id: Identifier, process: Identifier? = nil, instance: Identifier? = nil) {
         self.id = id
         self.process = process ?? "process of \(id)"
         self.instance = instance
@@ -56,7 +56,7 @@ extension Play {
 
     /// One heartbeat; the first says everything.
     func beat(
-        _ thread: inout StreamsThread, in group: String = "a",
+        _ thread: inout StreamsThread, in group: Identifier = "a",
         running topology: StreamsGroupTopologyValue = .simple,
         change: (inout StreamsHeartbeat) -> Void = { _ in }
     ) {
@@ -100,7 +100,7 @@ extension Play {
     }
 
     /// The cluster has other topics now.
-    func change(_ topics: [(name: String, partitions: Int32)]) throws {
+    func change(_ topics: [(name: Identifier, partitions: Int32)]) throws {
         perform(
             shard.metadataChanged(
                 try Play.image(topics), topics: topics.map(\.name), now: now, time: time))

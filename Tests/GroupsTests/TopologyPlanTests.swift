@@ -10,7 +10,7 @@ struct TopologyPlanTests {
     typealias Topology = StreamsGroupTopologyValue
 
     private func plan(
-        _ parts: [Topology.Part], _ topics: [(name: String, partitions: Int32)]
+        _ parts: [Topology.Part], _ topics: [(name: Identifier, partitions: Int32)]
     ) throws -> TopologyPlan {
         TopologyPlan(Topology(subtopologies: parts), try Play.image(topics))
     }

@@ -10,7 +10,7 @@ struct TransactionalOffsetTests {
     @discardableResult
     private func commit(
         _ play: Play, _ offset: Int64 = 9, _ claim: MemberClaim = MemberClaim(""),
-        group: String = "g", topic: String = "t", by producer: OffsetProducer = producer
+        group: Identifier = "g", topic: Identifier = "t", by producer: OffsetProducer = producer
     ) -> GroupReply? {
         var request = OffsetCommit(group, claim)
         var entry = OffsetEntry(topic: topic, topicID: .zero, partition: 0)
@@ -21,11 +21,11 @@ struct TransactionalOffsetTests {
         return play.replies[ticket]
     }
 
-    private func offset(_ play: Play, _ topic: String = "t") -> Int64? {
+    private func offset(_ play: Play, _ topic: Identifier = "t") -> Int64? {
         play.shard.offset(of: "g", topic, nil, 0)?.offset.rawValue
     }
 
-    private func isUnstable(_ play: Play, _ topic: String = "t") -> Bool {
+    private func isUnstable(_ play: Play, _ topic: Identifier = "t") -> Bool {
         play.shard.isUnstable("g", topic, 0)
     }
 

@@ -70,7 +70,7 @@ enum FloorPlan {
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "Broker", "Client",
             "Simulation", "Tools", "martlet",
         ],
-        "Glibc": ["Platform", "Networking", "wire-generator"],
+        "Glibc": ["Bytes", "Platform", "Networking", "wire-generator"],
         "FoundationEssentials": ["wire-generator"],
         "Foundation": ["WireGeneratorPlugin"],
     ]

@@ -62,7 +62,7 @@ struct LogDirectoryTests {
     }
 
     @Test func `cuts the name of a deleted log to what a file system takes`() {
-        let long = TopicPartition(String(repeating: "t", count: 249), 2_147_483_647)
+        let long = TopicPartition(Identifier(String(repeating: "t", count: 249)), 2_147_483_647)
         let name = LogDirectoryName.deleted(long, UUID(high: .max, low: .max))
         #expect(name.utf8.count == 255)
         #expect(name.hasSuffix("-2147483647.\(String(repeating: "f", count: 32))-delete"))
@@ -146,7 +146,7 @@ struct LogDirectoryTests {
         let system = try makeSystem()
         let directory = try LogDirectory("/data", on: system)
         let names = ["there", "gone.1", "gone.2", "deleted.1", String(repeating: "d", count: 249)]
-            .map { TopicPartition($0, 3) }
+            .map { TopicPartition(Identifier($0), 3) }
         let id = UUID(high: 1, low: 2)
         try system.createDirectory("/data/there-3", withParents: true)
         for name in names[3...] {

@@ -59,7 +59,7 @@ struct MetadataReplayTests {
         }
     }
 
-    private func topic(_ name: String) -> MetadataRecord {
+    private func topic(_ name: Identifier) -> MetadataRecord {
         var record = TopicRecord()
         record.name = name
         record.topicID = UUID(high: 1, low: UInt64(name.utf8.first ?? 0))

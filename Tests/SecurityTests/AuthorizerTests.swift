@@ -4,9 +4,9 @@ import Testing
 
 @Suite("An authorizer")
 struct AuthorizerTests {
-    private let ann = "User:ann"
-    private let bob = "User:bob"
-    private let here = "10.0.0.1"
+    private let ann: Identifier = "User:ann"
+    private let bob: Identifier = "User:bob"
+    private let here: Identifier = "10.0.0.1"
 
     private func authorizer(_ rules: [AccessRule], isOpen: Bool = false) -> Authorizer {
         Authorizer(
@@ -124,7 +124,7 @@ struct AuthorizerTests {
             AccessRule(.allow, bob, from: "0.0.0.0/0", .read, on: .topic, "t"),
             AccessRule(.allow, bob, from: "no/network", .write, on: .topic, "t"),
         ])
-        func may(_ principal: String, _ host: String) -> Bool {
+        func may(_ principal: Identifier, _ host: Identifier) -> Bool {
             rules.allows(principal, from: host, to: .read, .topic, "t")
         }
         #expect(may(ann, "10.0.0.1") && may(ann, "10.15.255.255"))

@@ -12,7 +12,7 @@ struct ServerLoginTests {
     private let start = Instant(nanoseconds: 1_000_000_000)
     private let knowledge = LoginKnowledge(
         credential: { name in
-            let noise = SharedBytes(utf8: name.name)
+            let noise = SharedBytes(utf8: name.name.text)
             return ScramCredential(
                 keys: ScramKeys(storedKey: noise, serverKey: noise), salt: noise, iterations: 4096,
                 identity: ProvenIdentity(principal: "User:\(name.name)"))

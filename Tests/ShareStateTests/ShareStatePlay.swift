@@ -48,7 +48,7 @@ final class ShareStatePlay {
 
     static let topic = TopicID(UUID(high: 7, low: 7))
 
-    static func key(_ partition: Int32 = 0, _ group: String = "g") -> ShareStateKey {
+    static func key(_ partition: Int32 = 0, _ group: Identifier = "g") -> ShareStateKey {
         ShareStateKey(group, PartitionKey(topic, partition))
     }
 

@@ -232,8 +232,8 @@ struct ShareStateLogTests {
 struct ShareStateKeyTests {
     @Test func `is read as it is written, colons in the group's included`() {
         for group in ["g", "a:b", ":", "a b"] {
-            let key = ShareStatePlay.key(3, group)
-            #expect(ShareStateKey(key.description) == key)
+            let key = ShareStatePlay.key(3, Identifier(group))
+            #expect(ShareStateKey(Identifier(key.description)) == key)
         }
         #expect(ShareStatePlay.key(3).description == "g:AAAAAAAAAAcAAAAAAAAABw:3")
     }
@@ -242,5 +242,5 @@ struct ShareStateKeyTests {
         "", "g", "g:3", "g:x:3", "g:AAAAAAAAAAcAAAAAAAAABw:x", ":AAAAAAAAAAcAAAAAAAAABw:3",
         " :AAAAAAAAAAcAAAAAAAAABw:3", "g:AAAAAAAAAAcAAAAAAAAABw:",
     ])
-    func `is nothing else`(_ text: String) { #expect(ShareStateKey(text) == nil) }
+    func `is nothing else`(_ text: Identifier) { #expect(ShareStateKey(text) == nil) }
 }

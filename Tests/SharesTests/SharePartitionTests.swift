@@ -163,9 +163,9 @@ struct SharePartitionTests {
             $0.inFlightMax = 50; $0.deliveriesMax = 1000
         }
         var accepted: Set<Int64> = []
-        var held: [String: [AcquiredRecords]] = [:]
+        var held: [Identifier: [AcquiredRecords]] = [:]
         for _ in 0..<3000 {
-            let member = ["a", "b", "c"][random.below(3)]
+            let member: Identifier = ["a", "b", "c"][random.below(3)]
             if play.log.count < 60 { play.append(Int64(1 + random.below(9))) }
             switch random.below(12) {
             case 0, 1, 2, 3:

@@ -61,7 +61,7 @@ final class SharePlay {
     /// What a member is given, as `first-last×deliveries`.
     @discardableResult
     func fetch(
-        _ member: String, _ recordsMax: Int = 500, strict: Bool = false, batchSize: Int = 500
+        _ member: Identifier, _ recordsMax: Int = 500, strict: Bool = false, batchSize: Int = 500
     ) -> [String] {
         fetchRecords(member, recordsMax, strict: strict, batchSize: batchSize).map {
             "\($0.first.rawValue)-\($0.end.rawValue - 1)×\($0.deliveries)"
@@ -69,7 +69,7 @@ final class SharePlay {
     }
 
     func fetchRecords(
-        _ member: String, _ recordsMax: Int = 500, strict: Bool = false, batchSize: Int = 500
+        _ member: Identifier, _ recordsMax: Int = 500, strict: Bool = false, batchSize: Int = 500
     ) -> [AcquiredRecords] {
         guard hasRecords else { return [] }
         var claim = partition.claim(
@@ -85,7 +85,7 @@ final class SharePlay {
     /// What is said of records from one offset to another. Answers what the member hears: nil for nothing yet.
     @discardableResult
     func say(
-        _ member: String, _ first: Int64, _ last: Int64, _ types: AcknowledgeType...
+        _ member: Identifier, _ first: Int64, _ last: Int64, _ types: AcknowledgeType...
     ) -> String? {
         let batch = AcknowledgementBatch(
             first: Offset(first), last: Offset(last), types: types.map(\.rawValue))
@@ -93,7 +93,7 @@ final class SharePlay {
     }
 
     @discardableResult
-    func say(_ member: String, _ batches: [AcknowledgementBatch]) -> String? {
+    func say(_ member: Identifier, _ batches: [AcknowledgementBatch]) -> String? {
         guard let words = ShareAcknowledgement(batches) else { return "invalid" }
         tickets += 1
         let ticket = Ticket(tickets)
@@ -106,7 +106,7 @@ final class SharePlay {
         return answers[ticket].map { $0 ? "stored" : "not stored" }
     }
 
-    func leave(_ member: String) {
+    func leave(_ member: Identifier) {
         partition.memberLeft(member)
         store()
     }
@@ -161,7 +161,7 @@ final class SharePlay {
             let state =
                 switch run.state {
                 case .available: "free"
-                case .acquired(let lock): lock.member
+                case .acquired(let lock): lock.member.text
                 case .settling(let lock, let outcome, _): "\(lock.member)→\(outcome)"
                 case .acknowledged: "acknowledged"
                 case .archived: "archived"

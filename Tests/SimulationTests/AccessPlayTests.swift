@@ -49,7 +49,7 @@ struct AccessPlayTests {
     ]
 
     /// Makes a topic that nobody may delete; answers with its id.
-    private func makeTopic(_ name: String, in cluster: SimulatedCluster) throws -> UUID {
+    private func makeTopic(_ name: Identifier, in cluster: SimulatedCluster) throws -> UUID {
         var topic = CreateTopicsRequest.CreatableTopic()
         topic.name = name
         topic.numPartitions = 1
@@ -68,8 +68,8 @@ struct AccessPlayTests {
 
     /// Adds a rule of a topic.
     private func add(
-        _ permission: AccessPermission, _ operation: AccessOperation, for principal: String,
-        of topic: String, in cluster: SimulatedCluster
+        _ permission: AccessPermission, _ operation: AccessOperation, for principal: Identifier,
+        of topic: Identifier, in cluster: SimulatedCluster
     ) throws {
         var rule = CreateAclsRequest.AclCreation()
         rule.resourceType = AccessResourceKind.topic.rawValue
@@ -88,8 +88,8 @@ struct AccessPlayTests {
         #expect(error == ErrorCode.none)
     }
 
-    private func deletions(of name: String, _ id: UUID) -> [DeleteTopicsRequest] {
-        let selectors: [(name: String?, id: UUID)] = [(name, .zero), (nil, id)]
+    private func deletions(of name: Identifier, _ id: UUID) -> [DeleteTopicsRequest] {
+        let selectors: [(name: Identifier?, id: UUID)] = [(name, .zero), (nil, id)]
         return selectors.map { name, id in
             var topic = DeleteTopicsRequest.DeleteTopicState()
             topic.name = name

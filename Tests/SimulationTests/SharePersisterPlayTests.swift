@@ -88,7 +88,7 @@ struct SharePersisterPlayTests {
     /// The broker on which the coordinator of a share partition lives.
     private func coordinator(_ stage: Stage, _ topic: UUID) throws -> SimulatedNode {
         let image = try #require(stage.newest)
-        let key = "g:\(topic):0"
+        let key: Identifier = "g:\(topic):0"
         let place = try #require(image.place(of: key, in: InternalTopics.shareState))
         let leader = try #require(image.partition(place)?.leader)
         return try #require(stage.cluster.nodes.first { $0.id == leader })

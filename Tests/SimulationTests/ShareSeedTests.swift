@@ -52,12 +52,12 @@ struct ShareBookTests {
 
     private func at(_ milliseconds: Int64) -> Instant { .zero + .milliseconds(milliseconds) }
 
-    private func question(_ member: String, _ milliseconds: Int64) -> ShareBook.Question {
+    private func question(_ member: Identifier, _ milliseconds: Int64) -> ShareBook.Question {
         ShareBook.Question(member: member, connection: 1, heardAt: at(milliseconds))
     }
 
     private func lend(
-        _ book: ShareBook, to member: String, at milliseconds: Int64, deliveries: Int16,
+        _ book: ShareBook, to member: Identifier, at milliseconds: Int64, deliveries: Int16,
         by reign: ShareBook.Reign?
     ) {
         book.lent(

@@ -143,7 +143,7 @@ struct InputTests {
             try PartitionFilter(Arguments(words, flags: GetOffsets.flags))
         }
         let chosen = try filter("--topic-partitions", "a:0-2,b:5,c,:9-")
-        func isWanted(_ topic: String, _ partition: Int32) -> Bool {
+        func isWanted(_ topic: Identifier, _ partition: Int32) -> Bool {
             chosen.isWanted(TopicPartition(topic, partition))
         }
         #expect(isWanted("a", 0) && isWanted("a", 1) && !isWanted("a", 2))

@@ -1,5 +1,6 @@
 import Bytes
 import Client
+import Model
 import Testing
 
 @testable import Tools

@@ -7,7 +7,7 @@ import Testing
 
 @Suite("The reassign-partitions tool")
 struct ReassignPartitionsTests {
-    private func brokers(_ racks: [String?]) -> [(id: BrokerID, rack: String?)] {
+    private func brokers(_ racks: [Identifier?]) -> [(id: BrokerID, rack: Identifier?)] {
         racks.enumerated().map { (BrokerID(Int32($0)), $1) }
     }
 
@@ -48,7 +48,7 @@ struct ReassignPartitionsTests {
     }
 
     @Test func `puts no two replicas on one rack while there are others`() throws {
-        let racks = ["a", "a", "b", "b", "c", "c"]
+        let racks: [Identifier?] = ["a", "a", "b", "b", "c", "c"]
         let spread = try ReplicaSpread.replicas(of: 12, factor: 3, on: brokers(racks), start: 5)
         for replicas in spread {
             #expect(Set(replicas.map { racks[Int($0.rawValue)] }).count == 3)

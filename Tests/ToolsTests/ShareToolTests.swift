@@ -177,13 +177,13 @@ struct StreamsResetTests {
             "app-x-KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-0000000012-topic",
             "app-x-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-7-topic",
         ] {
-            #expect(plan.isInternal(topic, of: "app"), "\(topic)")
+            #expect(plan.isInternal(Identifier(topic), of: "app"), "\(topic)")
         }
         for topic in [
             "app-in-changelog", "other-counts-changelog", "app-output", "appcounts-changelog",
             "app-x-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE--topic", "app-7-topic",
         ] {
-            #expect(!plan.isInternal(topic, of: "app"), "\(topic)")
+            #expect(!plan.isInternal(Identifier(topic), of: "app"), "\(topic)")
         }
     }
 

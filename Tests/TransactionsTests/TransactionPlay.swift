@@ -63,7 +63,7 @@ final class TransactionPlay {
 
     @discardableResult
     func begin(
-        _ former: ProducerClaim? = nil, id: String = "t", timeout: Duration = .seconds(60)
+        _ former: ProducerClaim? = nil, id: Identifier = "t", timeout: Duration = .seconds(60)
     ) -> TransactionReply? {
         ask { shard, fresh, ticket, time in
             shard.initialize(

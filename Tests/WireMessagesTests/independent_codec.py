@@ -40,7 +40,7 @@ def parse_field(words, outer):
     nullable_always = kind.endswith("?")
     kind = kind.rstrip("?")
     field["array"] = kind.startswith("[")
-    field["type"] = kind.strip("[]")
+    field["type"] = kind.strip("[]").replace("identifier", "string")  # the same on the wire
 
     def range_or(default):
         return parse_range(words.pop(0), default) if words and re.match(r"v\d", words[0]) else default

@@ -37,7 +37,7 @@ struct EncodingRulesTests {
     @Test func `refuses a text that no peer would take`() {
         let name = String(repeating: "x", count: 32_768)
         for version in [Int16(1), 12] {
-            let request = MetadataRequest(topics: [.init(name: name)])
+            let request = MetadataRequest(topics: [.init(name: Identifier(name))])
             #expect(
                 throws: EncodeError.stringTooLong(
                     "MetadataRequest.MetadataRequestTopic.Name", 32_768)

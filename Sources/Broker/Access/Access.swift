@@ -7,14 +7,14 @@ internal import Telemetry
 struct Access: Sendable {
     let authorizer: Authorizer
     /// As `User:ann`.
-    let principal: String
+    let principal: Identifier
     /// The client's address.
-    let host: String
+    let host: Identifier
     let log: Log
 
     /// Whether the client may do something to a resource. That it may not is noted, with a limit to the lines.
     func may(
-        _ operation: AccessOperation, _ kind: AccessResourceKind, _ name: String
+        _ operation: AccessOperation, _ kind: AccessResourceKind, _ name: Identifier
     ) -> Bool {
         if isAllowed(operation, kind, name) { return true }
         noteRefusal(operation, "\(kind) \(name)")
@@ -29,7 +29,7 @@ struct Access: Sendable {
     /// The same where the client did not ask for this resource, so that nothing is refused: what lists show, and what
     /// is told of rights.
     func isAllowed(
-        _ operation: AccessOperation, _ kind: AccessResourceKind, _ name: String
+        _ operation: AccessOperation, _ kind: AccessResourceKind, _ name: Identifier
     ) -> Bool {
         authorizer.allows(principal, from: host, to: operation, kind, name)
     }
@@ -51,7 +51,7 @@ struct Access: Sendable {
 
     private func noteRefusal(_ operation: AccessOperation, _ resource: String) {
         log.write(
-            .info, "accessDenied", peer: host,
+            .info, "accessDenied", peer: host.text,
             [
                 "principal": principal, "host": host, "operation": "\(operation)",
                 "resource": resource,
@@ -63,25 +63,25 @@ struct Access: Sendable {
 /// count. Nil stands for a cluster without an authorizer.
 extension Access? {
     /// Whether the client may learn of a resource that it did not name. A denial is not logged.
-    func canSee(_ kind: AccessResourceKind, _ name: String) -> Bool {
+    func canSee(_ kind: AccessResourceKind, _ name: Identifier) -> Bool {
         self?.isAllowed(.describe, kind, name) ?? true
     }
 
     /// Whether the client may describe a topic that it named. A denial is logged.
-    func mayDescribe(topic name: String) -> Bool { self?.may(.describe, .topic, name) ?? true }
+    func mayDescribe(topic name: Identifier) -> Bool { self?.may(.describe, .topic, name) ?? true }
 
     /// Whether the client may learn of all of `topics`.
-    func canSee(topics: @autoclosure () -> [String]) -> Bool {
+    func canSee(topics: @autoclosure () -> [Identifier]) -> Bool {
         self == nil || Set(topics()).allSatisfy { canSee(.topic, $0) }
     }
 
     /// The operations that the client may perform on a topic (KIP-430).
-    func operations(onTopic name: String) -> Int32 {
+    func operations(onTopic name: Identifier) -> Int32 {
         map { AuthorizedOperations.topic(name, $0) } ?? AuthorizedOperations.topic
     }
 
     /// The operations that the client may perform on a group (KIP-430).
-    func operations(onGroup name: String) -> Int32 {
+    func operations(onGroup name: Identifier) -> Int32 {
         map { AuthorizedOperations.group(name, $0) } ?? AuthorizedOperations.group
     }
 

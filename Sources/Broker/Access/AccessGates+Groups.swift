@@ -73,7 +73,7 @@ extension AccessGate {
 
     /// What members of a classic group ask.
     private static func member<Request: RequestMessage>(
-        _ type: Request.Type, _ group: Path<Request, String>,
+        _ type: Request.Type, _ group: Path<Request, Identifier>,
         _ code: Path<Request.Response, ErrorCode>
     ) -> AccessGate {
         .checking(type) { request, _, access in

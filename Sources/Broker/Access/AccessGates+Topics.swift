@@ -112,7 +112,7 @@ extension Access {
     /// Whether the client may do something to a topic that is named, or meant by its id. What does not exist is for the
     /// handler to say, which must look it up in the same metadata: this loop's, in this turn.
     func may(
-        _ operation: AccessOperation, topic name: String, _ id: UUID, _ scope: RequestScope
+        _ operation: AccessOperation, topic name: Identifier, _ id: UUID, _ scope: RequestScope
     ) -> Bool {
         guard name.isEmpty else { return may(operation, .topic, name) }
         guard let known = scope.shard.image.topic(TopicID(id)) else { return true }

@@ -78,7 +78,7 @@ extension AccessGate {
                 ? .passed : .refused(.init(errorCode: .clusterAuthorizationFailed))
         }
         typealias Topic = AddPartitionsToTxnResponse.AddPartitionsToTxnTopicResult
-        func answer(_ error: (String) -> ErrorCode) -> Verdict<AddPartitionsToTxnResponse> {
+        func answer(_ error: (Identifier) -> ErrorCode) -> Verdict<AddPartitionsToTxnResponse> {
             let topics = request.v3AndBelowTopics.map { topic in
                 let code = error(topic.name).rawValue
                 return Topic(

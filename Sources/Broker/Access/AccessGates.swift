@@ -160,7 +160,7 @@ extension AccessGate {
 extension Access {
     /// Whether the client may do something to what has settings, by the number of its kind.
     fileprivate func may(
-        _ operation: AccessOperation, ofKind kind: Int8, _ name: String
+        _ operation: AccessOperation, ofKind kind: Int8, _ name: Identifier
     ) -> Bool {
         switch ConfigResourceKind(rawValue: kind) {
         case .topic: may(operation, .topic, name)

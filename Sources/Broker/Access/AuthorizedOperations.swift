@@ -18,11 +18,11 @@ enum AuthorizedOperations {
         .read, .delete, .describe, .describeConfigs, .alterConfigs,
     ]
 
-    static func topic(_ name: String, _ access: Access) -> Int32 {
+    static func topic(_ name: Identifier, _ access: Access) -> Int32 {
         bits(topicOperations.filter { access.isAllowed($0, .topic, name) })
     }
 
-    static func group(_ name: String, _ access: Access) -> Int32 {
+    static func group(_ name: Identifier, _ access: Access) -> Int32 {
         bits(groupOperations.filter { access.isAllowed($0, .group, name) })
     }
 

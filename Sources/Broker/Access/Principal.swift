@@ -1,27 +1,26 @@
 internal import Bytes
 internal import InternalRecords
+internal import Model
 internal import Wire
 
 /// Who asks, as brokers tell controllers inside an Envelope (KIP-590).
 struct Principal {
     /// As in `User:ann`.
-    let type: String
-    let name: String
+    let type: Identifier
+    let name: Identifier
     /// Whether he has logged in by a delegation token.
     let isByToken: Bool
 
-    init(_ text: String, isByToken: Bool = false) {
+    init(_ text: Identifier, isByToken: Bool = false) {
         self.isByToken = isByToken
-        let parts = text.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
-        type = String(parts[0])
-        name = parts.count == 2 ? String(parts[1]) : ""
+        (type, name) = (text.principalType, text.principalName)
     }
 
-    init(type: String, name: String) {
+    init(type: Identifier, name: Identifier) {
         (self.type, self.name, isByToken) = (type, name, false)
     }
 
-    var text: String { "\(type):\(name)" }
+    var text: Identifier { "\(type):\(name)" }
 
     /// Kafka's own form: a version, then the fields.
     init(serialized: SharedBytes) throws(DecodeError) {

@@ -10,14 +10,14 @@ internal import Synchronization
 /// id, and keys for a login take milliseconds to make, so all of it is made once.
 final class TokenKeys: Sendable {
     private struct Login: Hashable {
-        let token: String
+        let token: Identifier
         let mechanism: ScramMechanism
     }
 
     /// The signatures of known tokens, both ways.
     private struct Signatures {
-        var ofTokens: [String: SharedBytes] = [:]
-        var tokens: [SharedBytes: String] = [:]
+        var ofTokens: [Identifier: SharedBytes] = [:]
+        var tokens: [SharedBytes: Identifier] = [:]
         /// Up to where the metadata's tokens are known.
         var position = MetadataPosition.start
     }
@@ -31,17 +31,17 @@ final class TokenKeys: Sendable {
 
     init(_ secret: TokenSecret) { self.secret = secret }
 
-    func signature(ofToken id: String) throws(CryptographyError) -> SharedBytes {
-        try secret.signature(ofToken: id)
+    func signature(ofToken id: Identifier) throws(CryptographyError) -> SharedBytes {
+        try secret.signature(ofToken: id.text)
     }
 
     /// What a login by a token is compared with.
     func keys(
-        ofToken id: String, _ mechanism: ScramMechanism
+        ofToken id: Identifier, _ mechanism: ScramMechanism
     ) throws(CryptographyError) -> ScramKeys {
         let login = Login(token: id, mechanism: mechanism)
         if let keys = logins.withLock({ $0[login] }) { return keys }
-        let keys = try secret.keys(ofToken: id, mechanism)
+        let keys = try secret.keys(ofToken: id.text, mechanism)
         logins.withLock { logins in
             if logins.count >= Self.loginsMax { logins.removeAll() }
             logins[login] = keys
@@ -52,8 +52,8 @@ final class TokenKeys: Sendable {
     /// The id of the token with that signature; nil if no token has it.
     func token(
         signed signature: SharedBytes, in image: MetadataImage
-    ) throws(CryptographyError) -> String? {
-        try signatures.withLock { known throws(CryptographyError) in
+    ) throws(CryptographyError) -> Identifier? {
+        try signatures.withLock { known throws(CryptographyError) -> Identifier? in
             if let id = known.tokens[signature] { return id }
             // It is of a token issued since, or of none; a look at all tokens for each wrong one would be dear.
             guard known.position != image.position else { return nil }
@@ -61,7 +61,7 @@ final class TokenKeys: Sendable {
             for token in image.allDelegationTokens {
                 let id = token.tokenID
                 var signature = known.ofTokens[id]
-                if signature == nil { signature = try secret.signature(ofToken: id) }
+                if signature == nil { signature = try secret.signature(ofToken: id.text) }
                 current.ofTokens[id] = signature
                 if let signature { current.tokens[signature] = id }
             }

@@ -22,7 +22,7 @@ final class CommitQueue {
     private let patience: Duration
     private var waiting: [Entry] = []
     /// Keys with writes that are not committed, and where the last one ends.
-    private var lastWrites: [String: Offset] = [:]
+    private var lastWrites: [Identifier: Offset] = [:]
     /// Where the last write of all ends.
     private var lastWrite = Offset.zero
     private var isDrainArmed = false
@@ -40,7 +40,7 @@ final class CommitQueue {
     }
 
     /// A write about `key` is in the log, up to `end`.
-    func wrote(_ key: String, upTo end: Offset) {
+    func wrote(_ key: Identifier, upTo end: Offset) {
         lastWrites[key] = end
         lastWrite = max(lastWrite, end)
     }
@@ -62,7 +62,7 @@ final class CommitQueue {
     }
 
     /// The same for all that is known of `key` (nil: of all keys); at once if it is committed.
-    func whenCommitted(_ key: String?, _ done: @escaping (ErrorCode) -> Void) {
+    func whenCommitted(_ key: Identifier?, _ done: @escaping (ErrorCode) -> Void) {
         let last = key.map { lastWrites[$0] } ?? lastWrites.values.max()
         if let last, last > log.highWatermark {
             wait(for: last, done)
@@ -72,7 +72,7 @@ final class CommitQueue {
     }
 
     /// Whether all that is known of `key` is committed.
-    func isCommitted(_ key: String) -> Bool {
+    func isCommitted(_ key: Identifier) -> Bool {
         lastWrites[key].map { $0 <= log.highWatermark } ?? true
     }
 

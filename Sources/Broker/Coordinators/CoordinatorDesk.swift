@@ -20,7 +20,7 @@ final class CoordinatorDesk<Reply> {
 
     /// A request that was not answered yet.
     private struct Asked {
-        let key: String
+        let key: Identifier
         let answer: (Reply) -> Void
     }
 
@@ -111,7 +111,7 @@ final class CoordinatorDesk<Reply> {
     // MARK: Requests
 
     /// Notes who waits for an answer about `key`, and gives it a name; nil if too many do, who are sent away.
-    func take(_ key: String, _ answer: @escaping (Reply) -> Void) -> Ticket? {
+    func take(_ key: Identifier, _ answer: @escaping (Reply) -> Void) -> Ticket? {
         guard asked.count < CommitQueue.waitingMax else {
             answer(refuse(.coordinatorNotAvailable))
             return nil
@@ -123,7 +123,7 @@ final class CoordinatorDesk<Reply> {
     }
 
     /// What a request that was not answered yet is about.
-    func subject(of ticket: Ticket) -> String? { asked[ticket]?.key }
+    func subject(of ticket: Ticket) -> Identifier? { asked[ticket]?.key }
 
     /// Answers behind the last write of what the request is about.
     func deliver(_ ticket: Ticket, _ reply: Reply) {

@@ -10,7 +10,7 @@ internal import Telemetry
 extension GroupCoordinator {
     /// Runs `body` with what is wrong with a pattern (nil: nothing), if the coordinator still is one then.
     func check(
-        _ pattern: String, in group: String, refused: @escaping @Sendable (ErrorCode) -> Void,
+        _ pattern: Identifier, in group: Identifier, refused: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (GroupCoordinator, PatternError?) -> Void
     ) {
         guard !mind.knows(pattern, in: group) else {
@@ -34,9 +34,9 @@ extension GroupCoordinator {
         if !isTaken { refused(.coordinatorNotAvailable) }
     }
 
-    private static func fault(of pattern: String, _ image: MetadataImage) -> PatternError? {
+    private static func fault(of pattern: Identifier, _ image: MetadataImage) -> PatternError? {
         do throws(PatternError) {
-            _ = try TopicPattern.compile(pattern).matching(names(in: image))
+            _ = try TopicPattern.compile(pattern.text).matching(names(in: image))
             return nil
         } catch {
             return error
@@ -47,18 +47,18 @@ extension GroupCoordinator {
     static let retryAfter = Duration.seconds(1)
 
     /// Matches the patterns of a group with all topics.
-    func resolve(_ group: String) {
+    func resolve(_ group: Identifier) {
         // At the end of the turn: the record of the member whose pattern it is may only come behind this effect.
         shard.loop.atEndOfTurn { [weak self] in self?.match(group) }
     }
 
     /// A member has sent a heartbeat as `principal`. What its group's patterns match is what he may see.
-    func heard(from principal: String, in group: String, subscribing isSubscribing: Bool) {
+    func heard(from principal: Identifier, in group: Identifier, subscribing isSubscribing: Bool) {
         guard isSubscribing || subscribers.isLacking(group) else { return }
         if subscribers.note(principal, in: group) { resolve(group) }
     }
 
-    private func match(_ group: String) {
+    private func match(_ group: Identifier) {
         let patterns = mind.patterns(of: group)
         let image = shard.image
         let authorizer = shard.authorizer
@@ -69,11 +69,11 @@ extension GroupCoordinator {
         let loop = shard.loop
         let isTaken = log.inBackground {
             let names = Self.names(in: image)
-            var found: [(pattern: String, topics: [String])] = []
-            var failures: [(pattern: String, error: PatternError)] = []
+            var found: [(pattern: Identifier, topics: [Identifier])] = []
+            var failures: [(pattern: Identifier, error: PatternError)] = []
             for (pattern, hosts) in patterns {
                 do throws(PatternError) {
-                    let matching = try TopicPattern.compile(pattern).matching(names)
+                    let matching = try TopicPattern.compile(pattern.text).matching(names).map(Identifier.init)
                     let shown = matching.filter {
                         authorizer.shows($0, to: subscriber, from: hosts)
                     }
@@ -90,8 +90,8 @@ extension GroupCoordinator {
     }
 
     private func matched(
-        _ group: String, _ found: [(pattern: String, topics: [String])],
-        _ failures: [(pattern: String, error: PatternError)], _ image: MetadataImage
+        _ group: Identifier, _ found: [(pattern: Identifier, topics: [Identifier])],
+        _ failures: [(pattern: Identifier, error: PatternError)], _ image: MetadataImage
     ) {
         for failure in failures {
             shard.node.log.warn(
@@ -108,7 +108,7 @@ extension GroupCoordinator {
     private static func names(in image: MetadataImage) -> [String] {
         var names: [String] = []
         image.topics.forEach { _, topic in
-            if !InternalTopics.contains(topic.name) { names.append(topic.name) }
+            if !InternalTopics.contains(topic.name) { names.append(topic.name.text) }
         }
         return names.sorted()
     }
@@ -116,11 +116,11 @@ extension GroupCoordinator {
 
 extension Optional<Authorizer> {
     /// Whether a pattern may stand for a topic: who subscribed by it last may see that, from where any member is.
-    fileprivate func shows(_ topic: String, to principal: String, from hosts: Set<String>) -> Bool {
+    fileprivate func shows(_ topic: Identifier, to principal: Identifier, from hosts: Set<Identifier>) -> Bool {
         guard let self else { return true }
         return hosts.allSatisfy {
             self.allows(
-                principal, from: String($0.drop { $0 == "/" }), to: .describe, .topic, topic)
+                principal, from: Identifier(String($0.text.drop { $0 == "/" })), to: .describe, .topic, topic)
         }
     }
 }
@@ -130,21 +130,21 @@ struct PatternSubscribers {
     /// So many groups are remembered; then it begins anew, with whom is heard next.
     static let countMax = 10_000
 
-    private var principals: [String: String] = [:]
+    private var principals: [Identifier: Identifier] = [:]
     /// Groups whose patterns wait for a member to be heard.
-    private var lacking: Set<String> = []
+    private var lacking: Set<Identifier> = []
 
-    func isLacking(_ group: String) -> Bool { !lacking.isEmpty && lacking.contains(group) }
+    func isLacking(_ group: Identifier) -> Bool { !lacking.isEmpty && lacking.contains(group) }
 
     /// Whether the patterns of the group waited for it.
-    mutating func note(_ principal: String, in group: String) -> Bool {
+    mutating func note(_ principal: Identifier, in group: Identifier) -> Bool {
         if principals.count >= Self.countMax { principals.removeAll() }
         principals[group] = principal
         return lacking.remove(group) != nil
     }
 
     /// Nil if it is needed and not known: then the group is lacking it.
-    mutating func subscriber(of group: String, needed isNeeded: Bool) -> String? {
+    mutating func subscriber(of group: Identifier, needed isNeeded: Bool) -> Identifier? {
         guard isNeeded else { return AccessRule.anonymous }
         if let known = principals[group] { return known }
         lacking.insert(group)

@@ -1,14 +1,15 @@
 internal import Groups
+internal import Model
 internal import Ports
 
 /// Targets of large consumer groups are made away from the loop.
 extension GroupCoordinator {
-    func makeTarget(_ group: String) {
+    func makeTarget(_ group: Identifier) {
         // At the end of the turn: the records of what the target is made for may only come behind this effect.
         shard.loop.atEndOfTurn { [weak self] in self?.beginTarget(group) }
     }
 
-    private func beginTarget(_ group: String) {
+    private func beginTarget(_ group: Identifier) {
         guard let task = takeTarget(of: group) else { return }
         let home = LoopBound(self, on: shard.loop)
         let loop = shard.loop

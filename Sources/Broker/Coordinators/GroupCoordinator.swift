@@ -83,7 +83,7 @@ final class GroupCoordinator: Coordinator {
     func settingsChanged(_ settings: GroupSettings) { mind.settings = settings }
 
     /// The metadata has changed, in a way that consumers may see: the named topics, or any of them (nil).
-    func metadataChanged(_ image: MetadataImage, topics: [String]?) {
+    func metadataChanged(_ image: MetadataImage, topics: [Identifier]?) {
         guard desk.isActive, topics?.isEmpty != true else {
             mind.image = image
             return
@@ -111,7 +111,7 @@ final class GroupCoordinator: Coordinator {
 
     /// Asks the mind: `ask` gets the name under which `answer` waits.
     func handle(
-        _ group: String, _ answer: @escaping (GroupReply) -> Void,
+        _ group: Identifier, _ answer: @escaping (GroupReply) -> Void,
         _ ask: (inout GroupShard, Ticket, Instant, Timestamp) -> [GroupEffect]
     ) {
         guard let ticket = desk.take(group, answer) else { return }
@@ -125,7 +125,7 @@ final class GroupCoordinator: Coordinator {
     }
 
     /// What it takes to make the target of `group`, if it is to be made.
-    func takeTarget(of group: String) -> TargetTask? {
+    func takeTarget(of group: Identifier) -> TargetTask? {
         guard desk.isActive else { return nil }
         return mind.beginTarget(of: group)
     }
@@ -138,7 +138,7 @@ final class GroupCoordinator: Coordinator {
 
     /// Runs `body` once everything that is known of `group` is committed (nil: of all groups), with an error if
     /// that is not to be.
-    func whenCommitted(_ group: String?, _ body: @escaping (ErrorCode) -> Void) {
+    func whenCommitted(_ group: Identifier?, _ body: @escaping (ErrorCode) -> Void) {
         desk.commits.whenCommitted(group, body)
     }
 
@@ -202,7 +202,7 @@ final class GroupCoordinator: Coordinator {
         for group in groups { desk.commits.wrote(group, upTo: requiredOffset) }
     }
 
-    private func report(_ group: String, _ rebalance: Rebalance) {
+    private func report(_ group: Identifier, _ rebalance: Rebalance) {
         shard.groupMetrics.rebalanced()
         shard.node.log.info(
             "groupRebalanced",

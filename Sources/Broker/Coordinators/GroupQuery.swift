@@ -9,7 +9,7 @@ enum GroupQuery<Answer: Sendable> {
     /// Runs `ask` at the coordinator of each group; it answers once, now or later. `refused` says what stands for
     /// a group whose coordinator is not here.
     static func run(
-        on home: Shard, _ groups: [String],
+        on home: Shard, _ groups: [Identifier],
         refused: @escaping @Sendable (Int, ErrorCode) -> Answer,
         ask: @escaping @Sendable (GroupCoordinator, Int, @escaping Reply) -> Void,
         finish: @escaping ([Answer]) -> Void

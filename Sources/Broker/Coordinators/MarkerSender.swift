@@ -191,7 +191,7 @@ final class MarkerSender {
         // Elections are over by then.
         if most >= Self.missingMax {
             shard.node.log.write(
-                .warn, "markersNotWritten", peer: first.partition.topic,
+                .warn, "markersNotWritten", peer: first.partition.topic.text,
                 [
                     "id": first.errand.order.id, "partition": first.partition,
                     "markers": markers.count, "cause": cause.name,

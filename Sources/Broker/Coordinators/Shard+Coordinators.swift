@@ -34,7 +34,7 @@ extension Shard {
     }
 
     /// Topics were deleted: groups have no place in them any more.
-    func forgetOffsets(inTopics topics: [TopicID: String]) {
+    func forgetOffsets(inTopics topics: [TopicID: Identifier]) {
         guard !topics.isEmpty else { return }
         for coordinator in coordinatorsInOrder {
             coordinator.handle { mind, now, time in
@@ -47,7 +47,7 @@ extension Shard {
     /// anew when it looks different. Leaders and in-sync replicas come and go, and are nothing to a share.
     func tellGroups(_ image: MetadataImage, _ delta: MetadataDelta) {
         guard !groupCoordinators.isEmpty else { return }
-        var names: Set<String> = []
+        var names: Set<Identifier> = []
         delta.deletedTopics.forEach { _, topic in names.insert(topic.name) }
         delta.forEachPartition(in: image) { change in
             if change.before?.replicas != change.after.replicas { names.insert(change.topic) }
@@ -81,7 +81,7 @@ extension Shard {
     /// Runs `body` at the coordinator of `group`, on its loop; `refused` instead, on some loop, if it is not here
     /// or not ready.
     func coordinate(
-        _ group: String, refused: @escaping @Sendable (ErrorCode) -> Void,
+        _ group: Identifier, refused: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (GroupCoordinator) -> Void
     ) {
         reach(group, in: InternalTopics.offsets, refused, body) { $0.groupCoordinators[$1] }
@@ -91,7 +91,7 @@ extension Shard {
     ///
     /// - Parameter isPatient: whether the request waits while the log is being read.
     func coordinateTransaction(
-        _ id: String, isPatient: Bool = true, refused: @escaping @Sendable (ErrorCode) -> Void,
+        _ id: Identifier, isPatient: Bool = true, refused: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (TransactionCoordinator) -> Void
     ) {
         reach(id, in: InternalTopics.transactions, isPatient: isPatient, refused, body) {
@@ -104,13 +104,13 @@ extension Shard {
         _ key: ShareStateKey, refused: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (ShareStateCoordinator) -> Void
     ) {
-        reach(key.description, in: InternalTopics.shareState, refused, body) {
+        reach(key.coordinatorKey, in: InternalTopics.shareState, refused, body) {
             $0.shareState.coordinators[$1]
         }
     }
 
     private func reach<One: Coordinator>(
-        _ key: String, in topic: String, isPatient: Bool = true,
+        _ key: Identifier, in topic: Identifier, isPatient: Bool = true,
         _ refused: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (One) -> Void,
         _ find: @escaping @Sendable (Shard, PartitionKey) -> One?
@@ -134,7 +134,7 @@ extension Shard {
 
 extension MetadataImage {
     /// The partition of an internal topic that `key` belongs to; nil if there is no such topic yet.
-    func place(of key: String, in topic: String) -> PartitionKey? {
+    func place(of key: Identifier, in topic: Identifier) -> PartitionKey? {
         guard let topic = self.topic(named: topic), topic.partitionCount > 0 else { return nil }
         return PartitionKey(
             topic.id, CoordinatedKey.partition(of: key, among: topic.partitionCount))

@@ -16,7 +16,7 @@ extension Shard {
     /// Calls `done` once, on this loop, with where a share group stands in each of `partitions`. What share
     /// coordinators do not know counts as not begun, as where a consumer group has not committed.
     func findOffsets(
-        ofShare group: String, _ partitions: [PartitionKey],
+        ofShare group: Identifier, _ partitions: [PartitionKey],
         _ done: @escaping ([PartitionKey: ShareGroupOffset]) -> Void
     ) {
         guard !partitions.isEmpty else { return done([:]) }

@@ -73,7 +73,7 @@ final class SharePersister {
         var leaders: [BrokerID: [Int]] = [:]
         for index in indices {
             let place = shard.image.place(
-                of: errand.parts[index].key.description, in: InternalTopics.shareState)
+                of: errand.parts[index].key.coordinatorKey, in: InternalTopics.shareState)
             let leader = place.flatMap { shard.image.partition($0)?.leader }
             leaders[leader ?? .none, default: []].append(index)
         }
@@ -144,7 +144,7 @@ final class SharePersister {
 
 /// A request on its way to its coordinators.
 private final class ShareErrand<Request: ShareStateRequest> {
-    let group: String
+    let group: Identifier
     let parts: [(key: ShareStateKey, part: Request.Topic.Part)]
     /// Called before the answer.
     var finished: (() -> Void)?

@@ -81,7 +81,7 @@ final class ShareStateCoordinator: Coordinator {
         _ key: ShareStateKey, _ answer: @escaping (ShareStateReply) -> Void,
         _ ask: (inout ShareStateShard, Ticket, Timestamp) -> [ShareStateEffect]
     ) {
-        guard let ticket = desk.take(key.description, answer) else { return }
+        guard let ticket = desk.take(key.coordinatorKey, answer) else { return }
         perform(ask(&mind, ticket, shard.loop.wallTime))
     }
 
@@ -122,7 +122,7 @@ final class ShareStateCoordinator: Coordinator {
         case .success(let end):
             mind.appended(changes, upTo: end)
             shard.shareState.metrics.wrote(changes.count)
-            for change in changes { desk.commits.wrote(change.key.description, upTo: end) }
+            for change in changes { desk.commits.wrote(change.key.coordinatorKey, upTo: end) }
             guard let answer else { return }
             let began = shard.loop.now
             desk.commits.wait(for: end) { [weak self] error in

@@ -7,7 +7,7 @@ internal import Wire
 /// group, by topic, and is answered for each. So one way serves them all.
 protocol ShareStateRequest: RequestMessage where Response: ShareStateResponse {
     associatedtype Topic: ShareStateTopic
-    var groupID: String { get set }
+    var groupID: Identifier { get set }
     var topics: [Topic] { get set }
 
     /// Whether it makes sense only for partitions that exist.
@@ -61,7 +61,7 @@ extension ShareStateRequest {
     }
 
     /// The same request about some partitions only.
-    init(_ group: String, _ parts: [(key: ShareStateKey, part: Topic.Part)]) {
+    init(_ group: Identifier, _ parts: [(key: ShareStateKey, part: Topic.Part)]) {
         self.init()
         groupID = group
         topics = parts.map { ($0.key.partition.topicID.uuid, $0.part) }.byShareTopic()
@@ -69,7 +69,7 @@ extension ShareStateRequest {
 
     /// A request about some partitions; `fill` says more than which one a part is about.
     init(
-        _ group: String, about partitions: [PartitionKey],
+        _ group: Identifier, about partitions: [PartitionKey],
         _ fill: (PartitionKey, inout Topic.Part) -> Void = { _, _ in }
     ) {
         self.init(

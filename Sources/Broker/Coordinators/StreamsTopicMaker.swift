@@ -17,12 +17,12 @@ final class StreamsTopicMaker {
     }
 
     private unowned let shard: Shard
-    private var attempts: [String: Attempt] = [:]
+    private var attempts: [Identifier: Attempt] = [:]
 
     init(shard: Shard) { self.shard = shard }
 
     /// Has topics of a group made, unless that goes on. Returns what went wrong the last time.
-    func make(_ topics: [StreamsTopic], for group: String) -> String? {
+    func make(_ topics: [StreamsTopic], for group: Identifier) -> String? {
         var failure: String?
         switch attempts[group] {
         case .underway(let before): return before
@@ -48,7 +48,7 @@ final class StreamsTopicMaker {
         return failure
     }
 
-    private func ended(_ group: String, _ failures: [String: ErrorCode]) {
+    private func ended(_ group: Identifier, _ failures: [Identifier: ErrorCode]) {
         guard !failures.isEmpty else {
             attempts[group] = nil
             return
@@ -72,7 +72,7 @@ extension CreateTopicsRequest.CreatableTopic {
 extension GroupCoordinator {
     /// Has the topics made that a streams group lacks, as far as the client of one of its members may do that (nil:
     /// it may do everything). What hinders it is added to the answer.
-    func withTopics(_ reply: GroupReply, of group: String, _ access: Access?) -> GroupReply {
+    func withTopics(_ reply: GroupReply, of group: Identifier, _ access: Access?) -> GroupReply {
         guard case .streams(var told) = reply, !told.missingTopics.isEmpty,
             let place = told.statuses.firstIndex(where: { $0.kind == .missingInternalTopics })
         else { return reply }

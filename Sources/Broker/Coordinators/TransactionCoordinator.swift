@@ -17,7 +17,7 @@ final class TransactionCoordinator: Coordinator {
     private let desk: CoordinatorDesk<TransactionReply>
     private(set) var mind: TransactionShard
     /// Requests about ids whose last transaction is still ending, in their order.
-    private var held: [String: [HeldRequest]] = [:]
+    private var held: [Identifier: [HeldRequest]] = [:]
 
     /// A request that waits for the markers of the transaction before.
     private struct HeldRequest {
@@ -87,7 +87,7 @@ final class TransactionCoordinator: Coordinator {
     ///
     /// - Parameter isPatient: whether the request waits for the end of a transaction that is ending.
     func handle(
-        _ id: String, isPatient: Bool = true, _ answer: @escaping (TransactionReply) -> Void,
+        _ id: Identifier, isPatient: Bool = true, _ answer: @escaping (TransactionReply) -> Void,
         _ ask: @escaping (inout TransactionShard, Ticket, Timestamp) -> [TransactionEffect]
     ) {
         guard let ticket = desk.take(id, answer) else { return }
@@ -103,7 +103,7 @@ final class TransactionCoordinator: Coordinator {
 
     /// Begins the requests about `id` that need not wait any longer: its transaction has ended, or they were patient
     /// enough.
-    private func goOn(_ id: String) {
+    private func goOn(_ id: Identifier) {
         while desk.isActive, let next = held[id]?.first {
             guard !mind.isEnding(id) || next.deadline <= shard.loop.now else { return }
             held[id]?.removeFirst()
@@ -113,13 +113,13 @@ final class TransactionCoordinator: Coordinator {
     }
 
     /// Runs `body` once all that is known of `id` is committed.
-    func whenCommitted(_ id: String, _ body: @escaping (ErrorCode) -> Void) {
+    func whenCommitted(_ id: Identifier, _ body: @escaping (ErrorCode) -> Void) {
         desk.commits.whenCommitted(id, body)
     }
 
     /// The same for what may take a new producer id: if it does, it is asked again with one.
     func handle(
-        _ id: String, fresh: ProducerID? = nil,
+        _ id: Identifier, fresh: ProducerID? = nil,
         _ answer: @escaping @Sendable (TransactionReply) -> Void,
         _ ask:
             @escaping @Sendable (inout TransactionShard, ProducerID?, Ticket, Timestamp) ->

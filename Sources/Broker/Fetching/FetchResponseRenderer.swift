@@ -18,7 +18,7 @@ struct FetchResponseRenderer: ~Copyable {
         let id: BrokerID
         let host: String
         let port: Int32
-        let rack: String?
+        let rack: Identifier?
     }
 
     private let version: Int16
@@ -68,7 +68,7 @@ struct FetchResponseRenderer: ~Copyable {
             frame.writer.uint64(id.uuid.high)
             frame.writer.uint64(id.uuid.low)
         case .name(let name):
-            try frame.writer.string(name, "FetchResponse.Topic", flexible: isFlexible)
+            try frame.writer.identifier(name, "FetchResponse.Topic", flexible: isFlexible)
         }
         count(topic.partitions.count)
         for (index, answer) in topic.partitions { partition(index, answer) }
@@ -137,7 +137,7 @@ struct FetchResponseRenderer: ~Copyable {
             list.int32(node.id.rawValue)
             list.compact(node.host)
             list.int32(node.port)
-            list.compact(node.rack)
+            list.compact(node.rack?.text)
             list.unsignedVarint(0)
         }
         frame.writer.unsignedVarint(1)

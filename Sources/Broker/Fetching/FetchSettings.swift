@@ -17,7 +17,7 @@ struct FetchSettings: Sendable {
     /// counts as caught up when it was last seen to be.
     let restMax: Duration
     /// Where this broker is, and whether consumers are sent to replicas of their rack.
-    let rack: String?
+    let rack: Identifier?
     let sendsConsumersNear: Bool
 
     init(_ configuration: NodeConfiguration) {

@@ -5,7 +5,7 @@ internal import Records
 
 /// How a fetch request names a topic: by name below v13, by id from then on (KIP-516).
 enum TopicReference: Hashable, Sendable {
-    case name(String)
+    case name(Identifier)
     case id(TopicID)
 
     /// What the asker is told where there is no such topic.
@@ -51,7 +51,7 @@ struct FetchTarget: Sendable {
 /// Where a consumer is, for reading from a near replica (KIP-392).
 struct ClientPlace: Equatable, Sendable {
     /// Empty if it does not tell.
-    let rack: String
+    let rack: Identifier
     /// The name of the listener that it came to.
     let listener: String
     /// It calls itself replica -2: a tool that looks at what each replica has.

@@ -34,7 +34,7 @@ extension Shard {
     }
 
     /// Closes a session on the loop that holds it, unless it belongs to another principal.
-    private func closeSession(_ id: Int32, as principal: String) {
+    private func closeSession(_ id: Int32, as principal: Identifier) {
         guard let owner = sessions.owner(of: id) else { return }
         peers[owner].run { shard in
             guard shard.sessions[id]?.principal == principal else { return }
@@ -46,7 +46,7 @@ extension Shard {
     /// Finds, opens or closes the session a request names (KIP-227).
     func useSession(
         _ request: FetchRequest, version: Int16, by reader: FetchReader,
-        as principal: String = AccessRule.anonymous
+        as principal: Identifier = AccessRule.anonymous
     ) -> SessionVerdict {
         let asked = Self.targets(of: request, version: version)
         let isOwn = sessions[request.sessionID]?.principal == principal

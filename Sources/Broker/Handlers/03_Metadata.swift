@@ -22,13 +22,13 @@ enum MetadataHandler {
     /// Returns the missing topics to create, and the errors of those that the client may not create.
     private static func topicsToCreate(
         _ request: MetadataRequest, _ version: Int16, _ shard: Shard, _ access: Access?
-    ) -> (names: [String], denied: [String: ErrorCode]) {
+    ) -> (names: [Identifier], denied: [Identifier: ErrorCode]) {
         // Before v4 a request could not forbid it.
         guard version < 4 || request.allowAutoTopicCreation else { return ([], [:]) }
         guard shard.brokerSettings.flag("auto.create.topics.enable") else { return ([], [:]) }
-        var names: [String] = []
-        var denied: [String: ErrorCode] = [:]
-        var seen: Set<String> = []
+        var names: [Identifier] = []
+        var denied: [Identifier: ErrorCode] = [:]
+        var seen: Set<Identifier> = []
         for topic in request.topics ?? [] {
             guard let name = topic.name, !name.isEmpty, shard.image.topicID(named: name) == nil,
                 seen.insert(name).inserted, access.canSee(.topic, name)
@@ -44,7 +44,7 @@ enum MetadataHandler {
 
     private static func response(
         _ request: MetadataRequest, _ exchange: Exchange, _ shard: Shard, _ access: Access?,
-        _ failures: [String: ErrorCode]
+        _ failures: [Identifier: ErrorCode]
     ) -> MetadataResponse {
         let listener = exchange.listener.name
         var response = MetadataResponse()
@@ -81,7 +81,7 @@ enum MetadataHandler {
 
 /// A topic as it is asked for; asked for twice it is answered once.
 private struct TopicWish: Hashable {
-    let name: String
+    let name: Identifier
     let id: UUID
 
     /// The id of an entry that has a name is ignored, so varying it must not make the entry distinct.
@@ -100,7 +100,7 @@ private struct TopicView {
     let access: Access?
 
     func topic(
-        _ asked: MetadataRequest.MetadataRequestTopic, _ failures: [String: ErrorCode]
+        _ asked: MetadataRequest.MetadataRequestTopic, _ failures: [Identifier: ErrorCode]
     ) -> MetadataResponse.MetadataResponseTopic {
         let name = asked.name ?? ""
         if name.isEmpty, !asked.topicID.isZero {

@@ -84,7 +84,7 @@ extension TxnOffsetCommitRequest.TxnOffsetCommitRequestPartition: WireOffset {}
 
 extension OffsetEntry {
     /// An offset in the topic that a request means, nil if there is none.
-    init(_ wire: some WireOffset, of topic: TopicImage?, named name: String) {
+    init(_ wire: some WireOffset, of topic: TopicImage?, named name: Identifier) {
         self.init(
             topic: topic?.name ?? name, topicID: topic?.id ?? .zero,
             partition: wire.partitionIndex)

@@ -49,7 +49,7 @@ enum OffsetFetchHandler {
 /// What is asked about one group.
 struct OffsetQuestion: Sendable {
     struct Topic: Sendable {
-        var name: String
+        var name: Identifier
         var id: TopicID
         /// What is wrong with the topic as it was named.
         var error = ErrorCode.none
@@ -63,7 +63,7 @@ struct OffsetQuestion: Sendable {
         }
     }
 
-    let group: String
+    let group: Identifier
     let claim: MemberClaim
     /// Nil asks for everything.
     let topics: [Topic]?
@@ -122,7 +122,7 @@ struct OffsetQuestion: Sendable {
 /// Where one group stands.
 struct OffsetAnswer: Sendable {
     struct Topic: Sendable {
-        let name: String
+        let name: Identifier
         let id: TopicID
         var partitions: [Partition]
     }
@@ -133,11 +133,11 @@ struct OffsetAnswer: Sendable {
         var error = ErrorCode.none
     }
 
-    let group: String
+    let group: Identifier
     var error = ErrorCode.none
     var topics: [Topic] = []
 
-    init(_ group: String) { self.group = group }
+    init(_ group: Identifier) { self.group = group }
 
     init(failing question: OffsetQuestion, _ error: ErrorCode) {
         group = question.group
@@ -179,7 +179,7 @@ extension GroupCoordinator {
 
     /// What is told of a partition, where the group stands at `found`.
     private func partition(
-        _ index: Int32, of topic: String, _ question: OffsetQuestion, _ found: CommittedOffset?
+        _ index: Int32, of topic: Identifier, _ question: OffsetQuestion, _ found: CommittedOffset?
     ) -> OffsetAnswer.Partition {
         guard question.mustBeStable, mind.isUnstable(question.group, topic, index) else {
             return OffsetAnswer.Partition(index: index, found: found)
@@ -195,7 +195,7 @@ extension GroupCoordinator {
 
     private func everything(_ question: OffsetQuestion) -> [OffsetAnswer.Topic] {
         var topics: [OffsetAnswer.Topic] = []
-        var hidden: String?
+        var hidden: Identifier?
         for (topic, partition, offset) in mind.offsets(of: question.group) where topic != hidden {
             if topics.last?.name != topic {
                 guard question.access.canSee(.topic, topic) else {

@@ -16,7 +16,7 @@ enum FindCoordinatorHandler {
     static let shareFrom: Int16 = 6
 
     /// Which topic knows keys of a type; nil for types that there are not.
-    private static func home(ofType type: Int8, _ version: Int16) -> String? {
+    private static func home(ofType type: Int8, _ version: Int16) -> Identifier? {
         switch version == 0 ? 0 : type {
         case 0: InternalTopics.offsets
         case 1: InternalTopics.transactions
@@ -45,16 +45,16 @@ enum FindCoordinatorHandler {
         }
     }
 
-    private static func keys(of request: FindCoordinatorRequest, _ exchange: Exchange) -> [String] {
+    private static func keys(of request: FindCoordinatorRequest, _ exchange: Exchange) -> [Identifier] {
         exchange.version >= 4 ? request.coordinatorKeys : [request.key]
     }
 
-    private static func leader(of key: String, in topic: String, _ shard: Shard) -> BrokerID? {
+    private static func leader(of key: Identifier, in topic: Identifier, _ shard: Shard) -> BrokerID? {
         shard.image.place(of: key, in: topic).flatMap { shard.image.partition($0)?.leader }
     }
 
     private static func response(
-        _ request: FindCoordinatorRequest, _ exchange: Exchange, _ shard: Shard, _ topic: String?
+        _ request: FindCoordinatorRequest, _ exchange: Exchange, _ shard: Shard, _ topic: Identifier?
     ) -> FindCoordinatorResponse {
         var response = FindCoordinatorResponse()
         let found = keys(of: request, exchange).map { coordinator(of: $0, exchange, shard, topic) }
@@ -73,7 +73,7 @@ enum FindCoordinatorHandler {
     }
 
     private static func coordinator(
-        of key: String, _ exchange: Exchange, _ shard: Shard, _ topic: String?
+        of key: Identifier, _ exchange: Exchange, _ shard: Shard, _ topic: Identifier?
     ) -> FindCoordinatorResponse.Coordinator {
         var found = FindCoordinatorResponse.Coordinator()
         found.key = key

@@ -23,7 +23,7 @@ enum JoinGroupHandler {
     }
 
     private static func response(
-        _ reply: GroupReply, _ memberID: String, _ version: Int16
+        _ reply: GroupReply, _ memberID: Identifier, _ version: Int16
     ) -> JoinGroupResponse {
         var response = JoinGroupResponse()
         response.protocolName = version >= 7 ? nil : ""

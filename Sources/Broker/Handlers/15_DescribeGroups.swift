@@ -45,7 +45,7 @@ enum DescribeGroupsHandler {
         }
     }
 
-    fileprivate static func absence(_ group: String, _ version: Int16) -> (ErrorCode, String?) {
+    fileprivate static func absence(_ group: Identifier, _ version: Int16) -> (ErrorCode, String?) {
         guard version >= absenceFrom else { return (.none, nil) }
         return (.groupIdNotFound, "Group \(group) not found.")
     }

@@ -54,7 +54,7 @@ enum DeleteTopicsHandler {
         }
     }
 
-    private static func named(_ name: String) -> DeleteTopicsRequest.DeleteTopicState {
+    private static func named(_ name: Identifier) -> DeleteTopicsRequest.DeleteTopicState {
         var state = DeleteTopicsRequest.DeleteTopicState()
         state.name = name
         return state

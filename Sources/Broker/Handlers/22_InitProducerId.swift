@@ -31,7 +31,7 @@ enum InitProducerIdHandler {
     }
 
     private static func transactional(
-        _ id: String, _ request: InitProducerIdRequest, _ shard: Shard,
+        _ id: Identifier, _ request: InitProducerIdRequest, _ shard: Shard,
         _ answer: @escaping @Sendable (TransactionReply) -> Void
     ) {
         guard !id.isEmpty else {

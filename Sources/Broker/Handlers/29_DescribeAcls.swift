@@ -49,7 +49,7 @@ extension AccessFilter {
 
     /// Nil if a number is not known.
     private init?(
-        kind: Int8, name: String?, pattern: Int8, principal: String?, host: String?,
+        kind: Int8, name: Identifier?, pattern: Int8, principal: Identifier?, host: Identifier?,
         operation: Int8, permission: Int8
     ) {
         guard let kind = AccessResourceKind(rawValue: kind),

@@ -20,10 +20,10 @@ enum DescribeConfigsHandler {
         let logging: Logging
 
         /// Whether a resource of that name is this node.
-        func isOwn(_ name: String) -> Bool { name == "\(nodeID.rawValue)" }
+        func isOwn(_ name: Identifier) -> Bool { name == "\(nodeID.rawValue)" }
 
         /// The dynamic configs of a resource. A group or subscription can have them without existing.
-        func overrides(_ kind: ConfigResourceKind, _ name: String) -> [String: String] {
+        func overrides(_ kind: ConfigResourceKind, _ name: Identifier) -> [String: String] {
             image.dictionary(of: ConfigResource(kind, name))
         }
     }
@@ -86,7 +86,7 @@ enum DescribeConfigsHandler {
             result.errorCode = .invalidRequest
             result.errorMessage =
                 "broker \(view.nodeID.rawValue) was asked for the configs of broker "
-                + resource.resourceName
+                + resource.resourceName.text
             return result
         case .group:
             guard !resource.resourceName.isEmpty else {
@@ -132,7 +132,7 @@ extension DescribeConfigsHandler.View {
         // What is wrong in the metadata was told when it came.
         _ = settings.replaceDynamic(
             clusterDefault: image.dictionary(of: ConfigResource(.broker, "")),
-            own: image.dictionary(of: ConfigResource(.broker, String(id.rawValue))))
+            own: image.dictionary(of: ConfigResource(.broker, Identifier(node: id))))
         self.init(nodeID: id, image: image, settings: settings, logging: node.logging)
     }
 }

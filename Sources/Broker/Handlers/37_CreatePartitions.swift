@@ -43,7 +43,7 @@ enum CreatePartitionsHandler {
     }
 
     private static func result(
-        _ name: String, _ error: ControllerError?
+        _ name: Identifier, _ error: ControllerError?
     ) -> CreatePartitionsResponse.CreatePartitionsTopicResult {
         var shown = CreatePartitionsResponse.CreatePartitionsTopicResult()
         shown.name = name

@@ -34,7 +34,7 @@ extension TokenKeys {
     /// The id of the token whose signature a client has shown; nil if no token has it.
     func shown(
         _ signature: SharedBytes, to controller: Controller
-    ) throws(ControllerError) -> String? {
+    ) throws(ControllerError) -> Identifier? {
         do throws(CryptographyError) {
             return try token(signed: signature, in: controller.image)
         } catch {

@@ -23,7 +23,7 @@ enum DescribeDelegationTokenHandler {
             return
         }
         let access = scope.access
-        let owners = request.owners?.map { "\($0.principalType):\($0.principalName)" }
+        let owners = request.owners?.map { Identifier("\($0.principalType):\($0.principalName)") }
         scope.respondFromImage { image -> Response in
             let shown = image.allDelegationTokens.filter { token in
                 guard owners?.contains(where: token.concerns) != false else { return false }

@@ -50,7 +50,7 @@ enum ElectLeadersHandler {
             if version >= 1 { response.errorCode = error.code }
             results = (asked ?? []).map { ElectionResult(partition: $0, error: error) }
         }
-        var places: [String: Int] = [:]
+        var places: [Identifier: Int] = [:]
         for result in results {
             var line = ElectLeadersResponse.PartitionResult()
             line.partitionID = result.partition.partition

@@ -35,7 +35,7 @@ enum ListPartitionReassignmentsHandler {
         _ lines: [Line]
     ) -> [ListPartitionReassignmentsResponse.OngoingTopicReassignment] {
         var topics: [ListPartitionReassignmentsResponse.OngoingTopicReassignment] = []
-        var places: [String: Int] = [:]
+        var places: [Identifier: Int] = [:]
         for line in lines {
             var shown = ListPartitionReassignmentsResponse.OngoingPartitionReassignment()
             shown.partitionIndex = line.partition.partition

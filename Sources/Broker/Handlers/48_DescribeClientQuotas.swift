@@ -28,7 +28,7 @@ enum DescribeClientQuotasHandler {
 private struct QuotaFilter {
     enum Match {
         /// Of this name; nil for the default.
-        case exactly(String?)
+        case exactly(Identifier?)
         case any
     }
 

@@ -15,7 +15,7 @@ enum DescribeUserScramCredentialsHandler {
     }
 
     static func response(to request: Request, _ image: MetadataImage) -> Response {
-        var found: [String: [Response.CredentialInfo]] = [:]
+        var found: [Identifier: [Response.CredentialInfo]] = [:]
         for (key, record) in image.scramCredentials {
             found[key.user, default: []].append(
                 .init(mechanism: key.mechanism, iterations: record.iterations))
@@ -31,7 +31,7 @@ enum DescribeUserScramCredentialsHandler {
                 result.errorCode = .duplicateResource
                 result.errorMessage =
                     "Cannot describe SCRAM credentials for the same user twice in a single request: "
-                    + user
+                    + user.text
             } else if let infos = found[user] {
                 result.credentialInfos = infos
             } else {

@@ -59,7 +59,7 @@ enum DescribeClusterHandler {
     }
 
     private static func node(
-        _ id: BrokerID, _ endpoint: Endpoint, rack: String?, isFenced: Bool
+        _ id: BrokerID, _ endpoint: Endpoint, rack: Identifier?, isFenced: Bool
     ) -> DescribeClusterResponse.DescribeClusterBroker {
         var shown = DescribeClusterResponse.DescribeClusterBroker()
         shown.brokerID = id.rawValue

@@ -42,13 +42,13 @@ enum DescribeTransactionsHandler {
 }
 
 extension DescribeTransactionsResponse.TransactionState {
-    fileprivate init(_ id: String, _ error: ErrorCode) {
+    fileprivate init(_ id: Identifier, _ error: ErrorCode) {
         self.init()
         transactionalID = id
         errorCode = error
     }
 
-    fileprivate init(_ id: String, _ found: Transaction, _ access: Access?) {
+    fileprivate init(_ id: Identifier, _ found: Transaction, _ access: Access?) {
         self.init(id, .none)
         transactionState = found.state.name
         transactionTimeoutMs = Int32(clamping: found.timeout.inMilliseconds)

@@ -51,8 +51,8 @@ enum ListTransactionsHandler {
         ) {
             var response = response
             do throws(PatternError) {
-                let names = response.transactionStates.map(\.transactionalID)
-                let found = Set(try TopicPattern.compile(pattern).matching(names))
+                let names = response.transactionStates.map(\.transactionalID.text)
+                let found = Set(try TopicPattern.compile(pattern).matching(names).map(Identifier.init))
                 response.transactionStates.removeAll { !found.contains($0.transactionalID) }
             } catch {
                 response.transactionStates = []
@@ -105,7 +105,7 @@ private struct TransactionFilter: Sendable {
     }
 
     /// An empty filter matches everything. The duration selects transactions that have run for longer.
-    func matches(_ id: String, _ transaction: Transaction, at now: Timestamp) -> Bool {
+    func matches(_ id: Identifier, _ transaction: Transaction, at now: Timestamp) -> Bool {
         (states.isEmpty || states.contains(transaction.state.name))
             && (producerIDs.isEmpty || producerIDs.contains(transaction.producerID.rawValue))
             && (durationMs < 0 || now - transaction.startedAt > .milliseconds(durationMs))

@@ -53,7 +53,7 @@ enum ConsumerGroupDescribeHandler {
 
 extension ConsumerGroupDescribeResponse.DescribedGroup {
     /// Every topic that the description names.
-    fileprivate var topicNames: [String] {
+    fileprivate var topicNames: [Identifier] {
         members.flatMap { member in
             member.subscribedTopicNames + member.assignment.topicPartitions.map(\.topicName)
                 + member.targetAssignment.topicPartitions.map(\.topicName)

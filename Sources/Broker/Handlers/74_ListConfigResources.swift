@@ -22,11 +22,11 @@ enum ListConfigResourcesHandler {
             let image = scope.shard.image
             let brokers = image.shownBrokers.filter {
                 $0.endpoint(of: exchange.listener.name) != nil
-            }.map { String($0.id.rawValue) }
+            }.map { Identifier(node: $0.id) }
             exchange.respond(
                 response(to: request, version: exchange.version, image, nodes: brokers))
         case .controller:
-            let node = String(scope.shard.node.configuration.nodeID.rawValue)
+            let node = Identifier(node: scope.shard.node.configuration.nodeID)
             scope.withController { controller in
                 exchange.respond(
                     response(
@@ -38,7 +38,7 @@ enum ListConfigResourcesHandler {
     /// - Parameter nodes: those that tell their own settings where it was asked.
     private static func response(
         to request: ListConfigResourcesRequest, version: Int16, _ image: MetadataImage,
-        nodes: [String]
+        nodes: [Identifier]
     ) -> ListConfigResourcesResponse {
         var response = ListConfigResourcesResponse()
         let asked = request.resourceTypes.map { ConfigResourceKind(rawValue: $0) }
@@ -60,11 +60,11 @@ enum ListConfigResourcesHandler {
     }
 
     private static func names(
-        of kind: ConfigResourceKind, _ image: MetadataImage, _ nodes: [String]
-    ) -> [String] {
+        of kind: ConfigResourceKind, _ image: MetadataImage, _ nodes: [Identifier]
+    ) -> [Identifier] {
         switch kind {
         case .topic:
-            var names: [String] = []
+            var names: [Identifier] = []
             image.forEachTopic { names.append($0.name) }
             return names
         case .broker, .brokerLogger: return nodes

@@ -48,7 +48,7 @@ enum DescribeTopicPartitionsHandler {
         var room: Int
         var response = DescribeTopicPartitionsResponse()
 
-        mutating func addMissing(_ name: String) {
+        mutating func addMissing(_ name: Identifier) {
             guard response.nextCursor == nil else { return }
             var missing = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic()
             missing.name = name
@@ -84,7 +84,7 @@ enum DescribeTopicPartitionsHandler {
             response.topics.append(shown)
         }
 
-        private mutating func turn(at topic: String, _ partition: Int32) {
+        private mutating func turn(at topic: Identifier, _ partition: Int32) {
             var cursor = DescribeTopicPartitionsResponse.Cursor()
             cursor.topicName = topic
             cursor.partitionIndex = partition

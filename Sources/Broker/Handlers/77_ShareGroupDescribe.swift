@@ -56,7 +56,7 @@ enum ShareGroupDescribeHandler {
 
 extension ShareGroupDescribeResponse.DescribedGroup {
     /// Every topic that the description names.
-    fileprivate var topicNames: [String] {
+    fileprivate var topicNames: [Identifier] {
         members.flatMap { $0.subscribedTopicNames + $0.assignment.topicPartitions.map(\.topicName) }
     }
 

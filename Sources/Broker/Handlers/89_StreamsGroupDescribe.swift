@@ -54,7 +54,7 @@ enum StreamsGroupDescribeHandler {
 
 extension StreamsGroupDescribeResponse.DescribedGroup {
     /// Every topic that the description names.
-    fileprivate var topicNames: [String] {
+    fileprivate var topicNames: [Identifier] {
         (topology?.subtopologies ?? []).flatMap { part in
             part.sourceTopics + part.repartitionSinkTopics
                 + (part.repartitionSourceTopics + part.stateChangelogTopics).map(\.name)
@@ -113,7 +113,7 @@ extension StreamsGroupDescribeResponse.Topology {
                 .init(
                     name: topic.name, partitions: topic.partitions,
                     replicationFactor: topic.replicationFactor,
-                    topicConfigs: topic.topicConfigs.map { .init(key: $0.key, value: $0.value) })
+                    topicConfigs: topic.topicConfigs.map { .init(key: Identifier($0.key), value: Identifier($0.value)) })
             }
         }
         let parts = topology.subtopologies.sorted { $0.subtopologyID < $1.subtopologyID }

@@ -70,7 +70,7 @@ enum DescribeShareGroupOffsetsHandler {
     }
 
     /// All that a group has read of.
-    private static func known(to coordinator: GroupCoordinator, _ group: String) -> [Asked] {
+    private static func known(to coordinator: GroupCoordinator, _ group: Identifier) -> [Asked] {
         let image = coordinator.shard.image
         let partitions = coordinator.mind.initializedPartitions(of: group) ?? PartitionSet()
         return partitions.inOrder.compactMap { topic in
@@ -82,7 +82,7 @@ enum DescribeShareGroupOffsetsHandler {
 
     /// A topic, and what is asked of it. Without an id there is none of that name, and nobody has read of it.
     private struct Asked {
-        let name: String
+        let name: Identifier
         let id: TopicID?
         let partitions: [Int32]
         var error = ErrorCode.none

@@ -1,10 +1,12 @@
+internal import Model
+
 /// Topics that brokers keep for themselves.
 enum InternalTopics {
-    static let offsets = "__consumer_offsets"
-    static let transactions = "__transaction_state"
-    static let shareState = "__share_group_state"
+    static let offsets: Identifier = "__consumer_offsets"
+    static let transactions: Identifier = "__transaction_state"
+    static let shareState: Identifier = "__share_group_state"
 
-    static func contains(_ name: String) -> Bool {
+    static func contains(_ name: Identifier) -> Bool {
         name == offsets || name == transactions || name == shareState
     }
 }

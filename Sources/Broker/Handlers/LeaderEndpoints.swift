@@ -7,7 +7,7 @@ struct LeaderEndpoints {
         let id: BrokerID
         let host: String
         let port: Int32
-        let rack: String?
+        let rack: Identifier?
     }
 
     private let image: MetadataImage

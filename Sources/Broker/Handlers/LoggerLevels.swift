@@ -60,7 +60,7 @@ enum LoggerLevels {
         _ resource: IncrementalAlterConfigsRequest.AlterConfigsResource, _ node: Node,
         mayAlter: Bool
     ) throws(Refusal) -> [(name: String, level: LogLevel?)] {
-        let id = String(node.configuration.nodeID.rawValue)
+        let id = Identifier(node: node.configuration.nodeID)
         guard resource.resourceType == resourceType else {
             throw Refusal(
                 code: .invalidRequest,

@@ -24,7 +24,7 @@ extension Shard {
     static let topicWaitMax = Duration.seconds(2)
 
     /// Runs `body` once all `topics` are known here, or after `topicWaitMax`.
-    func whenKnown(_ topics: [String], _ body: @escaping () -> Void) {
+    func whenKnown(_ topics: [Identifier], _ body: @escaping () -> Void) {
         guard topics.contains(where: { image.topicID(named: $0) == nil }) else {
             body()
             return
@@ -39,7 +39,7 @@ extension Shard {
 
     /// Runs `body` when an internal topic is known here. It is made when it is first needed; if that fails, `body`
     /// finds out.
-    func whenMade(_ topic: String, _ body: @escaping @Sendable (Shard) -> Void) {
+    func whenMade(_ topic: Identifier, _ body: @escaping @Sendable (Shard) -> Void) {
         guard image.topicID(named: topic) == nil else {
             body(self)
             return
@@ -66,11 +66,11 @@ extension Shard {
 
 /// An answer that waits until topics are known.
 final class TopicWait {
-    let topics: [String]
+    let topics: [Identifier]
     private let body: () -> Void
     private(set) var isDone = false
 
-    init(topics: [String], body: @escaping () -> Void) {
+    init(topics: [Identifier], body: @escaping () -> Void) {
         self.topics = topics
         self.body = body
     }

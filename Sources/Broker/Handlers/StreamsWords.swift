@@ -42,7 +42,7 @@ extension StreamsHeartbeat {
 
 extension StreamsGroupHeartbeatRequest.Topology {
     /// All topics that it names; some more than once.
-    var topics: [String] {
+    var topics: [Identifier] {
         subtopologies.flatMap { part in
             part.sourceTopics + part.repartitionSinkTopics
                 + (part.repartitionSourceTopics + part.stateChangelogTopics).map(\.name)
@@ -57,7 +57,7 @@ extension StreamsGroupTopologyValue {
                 TopicInfo(
                     name: topic.name, partitions: topic.partitions,
                     replicationFactor: topic.replicationFactor,
-                    topicConfigs: topic.topicConfigs.map { .init(key: $0.key, value: $0.value) })
+                    topicConfigs: topic.topicConfigs.map { .init(key: $0.key.text, value: $0.value.text) })
             }
         }
         let parts = wire.subtopologies.map { part in

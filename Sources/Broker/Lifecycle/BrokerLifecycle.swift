@@ -26,7 +26,7 @@ final class BrokerLifecycle {
         var incarnationID: UUID
         let endpoints: [Endpoint]
         let features: [(name: String, levels: ClosedRange<Int16>)]
-        let rack: String?
+        let rack: Identifier?
         /// Failed ones too, as far as they are known: heartbeats say which failed.
         let directories: [DirectoryID]
         /// Under which the directories were used before; `.none` after an unclean stop.

@@ -16,7 +16,7 @@ final class ControllerChannel {
     private let loop: any Loop
     private let transport: any Transport
     private let security: PeerSecurity
-    private let clientID: String
+    private let clientID: Identifier
     /// The controller last heard of; nil while there is none.
     private(set) var controller: (id: BrokerID, endpoint: Endpoint)?
     private var connection: PeerConnection?
@@ -35,7 +35,7 @@ final class ControllerChannel {
     private var nextID: UInt64 = 0
 
     init(
-        clientID: String, loop: any Loop, transport: any Transport, security: PeerSecurity
+        clientID: Identifier, loop: any Loop, transport: any Transport, security: PeerSecurity
     ) {
         self.security = security
         self.clientID = clientID

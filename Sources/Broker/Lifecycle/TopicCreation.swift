@@ -15,7 +15,7 @@ final class TopicCreation {
     private let node: Node
     private let channel: ControllerChannel
     /// Who waits for each topic under way.
-    private var waiting: [String: [(ErrorCode) -> Void]] = [:]
+    private var waiting: [Identifier: [(ErrorCode) -> Void]] = [:]
 
     init(node: Node, channel: ControllerChannel) {
         self.node = node
@@ -24,14 +24,14 @@ final class TopicCreation {
 
     /// Makes `names` and calls `completion` with the errors of those that could not be made. A topic that
     /// somebody else has made meanwhile is no error.
-    func create(_ names: [String], _ completion: @escaping ([String: ErrorCode]) -> Void) {
+    func create(_ names: [Identifier], _ completion: @escaping ([Identifier: ErrorCode]) -> Void) {
         create(
             names.map { InternalTopics.request(to: $0, node.configuration.settings) }, completion)
     }
 
     /// Starts to create the topics that a Metadata request named, unless that is in flight. No client receives the
     /// result, so failures are logged.
-    func autoCreate(_ names: [String]) {
+    func autoCreate(_ names: [Identifier]) {
         let new = names.filter { waiting[$0] == nil }.prefix(Self.inFlightMax - waiting.count)
         create(Array(new)) { [log = node.log] failures in
             guard let first = failures.min(by: { $0.key < $1.key }) else { return }
@@ -44,9 +44,9 @@ final class TopicCreation {
     /// Like `create(_:_:)` for names, with the partition count, replication factor and configs given.
     func create(
         _ topics: [CreateTopicsRequest.CreatableTopic],
-        _ completion: @escaping ([String: ErrorCode]) -> Void
+        _ completion: @escaping ([Identifier: ErrorCode]) -> Void
     ) {
-        var failures: [String: ErrorCode] = [:]
+        var failures: [Identifier: ErrorCode] = [:]
         var missing = topics.count
         var fresh: [CreateTopicsRequest.CreatableTopic] = []
         for topic in topics {
@@ -76,7 +76,7 @@ final class TopicCreation {
         channel.send(
             request, versions: 5...7, timeout: .seconds(5), patience: Self.patience
         ) { [weak self] result in
-            var errors: [String: ErrorCode] = [:]
+            var errors: [Identifier: ErrorCode] = [:]
             if case .success(let response) = result {
                 for topic in response.topics { errors[topic.name] = topic.errorCode }
             }
@@ -92,7 +92,7 @@ extension InternalTopics {
     /// What makes a topic that somebody asks for: one that brokers keep for themselves in the shape that its
     /// coordinator needs, any other in the default one.
     static func request(
-        to name: String, _ settings: BrokerSettings
+        to name: Identifier, _ settings: BrokerSettings
     ) -> CreateTopicsRequest.CreatableTopic {
         var topic = CreateTopicsRequest.CreatableTopic()
         topic.name = name

@@ -12,7 +12,7 @@ struct ClientIdentity {
     /// What it has proved; nil where nobody logs in.
     var login: ServerLogin?
     /// As `User:ann`; nil before anybody has asked.
-    var principal: String?
+    var principal: Identifier?
     /// It has logged in by a delegation token.
     var isByToken = false
     /// What ApiVersions told of its program (KIP-511).

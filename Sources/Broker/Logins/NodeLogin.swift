@@ -7,7 +7,7 @@ internal import Telemetry
 /// How this node logs in at others on one kind of listener.
 final class NodeLogin: Sendable {
     private let mechanism: SASLMechanism
-    private let options: [String: String]
+    private let options: [Identifier: String]
     /// The file with its token, which is read for each login, as tokens expire.
     private let tokenPath: String?
     private let world: World
@@ -31,7 +31,7 @@ final class NodeLogin: Sendable {
 
     /// A login on a connection whose other side speaks these versions of SaslAuthenticate.
     func begin(
-        clientID: String, offered: ClosedRange<Int16>?, on loop: any Loop
+        clientID: Identifier, offered: ClosedRange<Int16>?, on loop: any Loop
     ) throws(LoginFailure) -> ClientLogin {
         let credentials: ClientCredentials
         do throws(ClientCredentials.Lack) {

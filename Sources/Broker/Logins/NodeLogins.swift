@@ -95,12 +95,12 @@ extension TokenRules {
             subjectClaim = options["unsecuredValidatorPrincipalClaimName"] ?? subjectClaim
             scopeClaim = options["unsecuredValidatorScopeClaimName"] ?? scopeClaim
             scopes = (options["unsecuredValidatorRequiredScope"] ?? "").split(separator: " ")
-                .map { String($0) }
+                .map { Identifier(String($0)) }
             return
         }
-        if value("allow.unverified.issuer") != "true" { issuer = value("expected.issuer") }
+        if value("allow.unverified.issuer") != "true" { issuer = value("expected.issuer").map(Identifier.init) }
         if value("allow.unverified.audience") != "true" {
-            audiences = SettingKind.entries(value("expected.audience") ?? "")
+            audiences = SettingKind.entries(value("expected.audience") ?? "").map(Identifier.init)
         }
         clockSkew = .seconds(value("clock.skew.seconds").flatMap { Int64($0) } ?? 30)
         subjectClaim = value("sub.claim.name") ?? subjectClaim

@@ -30,7 +30,7 @@ extension Shard {
     }
 
     private func credential(
-        ofToken id: String, _ mechanism: ScramMechanism
+        ofToken id: Identifier, _ mechanism: ScramMechanism
     ) -> ScramCredential? {
         do throws(CryptographyError) {
             return try tokenLogin(id, mechanism).map {
@@ -56,7 +56,7 @@ extension Shard {
         let key = SharedBytes(utf8: node.clusterID)
         let noise: SharedBytes
         do throws(CryptographyError) {
-            noise = try name.mechanism.signature(over: SharedBytes(utf8: name.name), serverKey: key)
+            noise = try name.mechanism.signature(over: SharedBytes(utf8: name.name.text), serverKey: key)
         } catch {
             noise = SharedBytes(utf8: LoginNonce.make { node.world.entropy.next() })
         }

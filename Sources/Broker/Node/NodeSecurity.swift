@@ -42,7 +42,7 @@ final class NodeSecurity: Sendable {
     // MARK: Principals
 
     /// Who somebody is whose certificate has this subject, nil without one, as `User:ann`. Nil where no rule says so.
-    func principal(ofSubject subject: String?, by listener: String) -> String? {
+    func principal(ofSubject subject: String?, by listener: String) -> Identifier? {
         guard let subject else { return AccessRule.anonymous }
         return mappings[listener]?.name(for: subject).map { "User:\($0)" }
     }

@@ -76,14 +76,14 @@ final class PartitionGauges {
     private func measure(_ shard: Shard) {
         for (key, size) in sizes where shard.partitions[key] == nil {
             registry.retire(
-                size.cell, of: Catalogue.logSize, size.name.topic, "\(size.name.partition)")
+                size.cell, of: Catalogue.logSize, size.name.topic.text, "\(size.name.partition)")
             sizes[key] = nil
         }
         for (key, partition) in shard.partitions {
             let name = partition.name
             let cell =
                 sizes[key]?.cell
-                ?? registry.gauge(Catalogue.logSize, name.topic, "\(name.partition)")
+                ?? registry.gauge(Catalogue.logSize, name.topic.text, "\(name.partition)")
             cell.set(partition.log.size)
             sizes[key] = (name, cell)
         }

@@ -6,7 +6,7 @@ internal import Telemetry
 final class ShardMetrics {
     let network: NetworkMetrics
     private let registry: Metrics
-    private var topics: [String: TopicCounters] = [:]
+    private var topics: [Identifier: TopicCounters] = [:]
     private let replicationIn: Counter
     private let replicationOut: Counter
     private let shrinks: Counter
@@ -85,28 +85,28 @@ final class ShardMetrics {
         descriptorRefusals = registry.counter(Catalogue.descriptorRefusals)
     }
 
-    private func counters(of topic: String) -> TopicCounters {
+    private func counters(of topic: Identifier) -> TopicCounters {
         if let known = topics[topic] { return known }
         let name = topics.count < Self.topicsMax ? topic : "other"
         if let known = topics[name] { return known }
-        let made = TopicCounters(registry, name)
+        let made = TopicCounters(registry, name.text)
         topics[name] = made
         return made
     }
 
     /// The topic is no more, or another by that name.
-    func topicDeleted(_ topic: String) {
-        topics.removeValue(forKey: topic)?.remove(from: registry, topic)
+    func topicDeleted(_ topic: Identifier) {
+        topics.removeValue(forKey: topic)?.remove(from: registry, topic.text)
     }
 
-    func appended(topic: String, bytes: Int, records: Int) {
+    func appended(topic: Identifier, bytes: Int, records: Int) {
         let counters = counters(of: topic)
         counters.messagesIn.add(Int64(records))
         counters.bytesIn.add(Int64(bytes))
         counters.produceRequests.add()
     }
 
-    func produceFailed(topic: String) {
+    func produceFailed(topic: Identifier) {
         let counters = counters(of: topic)
         counters.produceRequests.add()
         counters.failedProduce.add()
@@ -114,13 +114,13 @@ final class ShardMetrics {
 
     func produceExpired() { expiredProduces.add() }
 
-    func fetchFailed(topic: String) { counters(of: topic).failedFetch.add() }
+    func fetchFailed(topic: Identifier) { counters(of: topic).failedFetch.add() }
 
     func fetchExpired(isFollower: Bool) {
         (isFollower ? expiredFetches.followers : expiredFetches.consumers).add()
     }
 
-    func read(topic: String, bytes: Int, partitions: Int, isFollower: Bool) {
+    func read(topic: Identifier, bytes: Int, partitions: Int, isFollower: Bool) {
         if isFollower {
             replicationOut.add(Int64(bytes))
         } else {

@@ -39,7 +39,7 @@ extension Shard {
         for partition in partitionsWithNewSettings { partition.useNewSettings() }
         partitionsWithNewSettings = []
         for id in delta.brokers.elements { brokerChanged(id) }
-        var deleted: [TopicID: String] = [:]
+        var deleted: [TopicID: Identifier] = [:]
         delta.deletedTopics.forEach { id, topic in deleted[id] = topic.name }
         forgetOffsets(inTopics: deleted)
         if !deleted.isEmpty { shareState.partitionsDeleted() }
@@ -80,7 +80,7 @@ extension Shard {
         apply(change.after, to: change.key, of: change.topic)
     }
 
-    private func apply(_ state: PartitionImage, to key: PartitionKey, of topic: String) {
+    private func apply(_ state: PartitionImage, to key: PartitionKey, of topic: Identifier) {
         guard let partition = partitions[key] ?? open(state, key, of: topic) else { return }
         partitions[key] = partition
         guard !waitsForTwin(partition, state) else { return }
@@ -123,7 +123,7 @@ extension Shard {
     }
 
     /// Where a replica lies that is new here, counted there already. Nil if that is out of reach.
-    private func home(of key: PartitionKey, in topic: String, _ state: PartitionImage)
+    private func home(of key: PartitionKey, in topic: Identifier, _ state: PartitionImage)
         -> LogDirectoryHandle?
     {
         let told = state.directory(on: nodeID) ?? .unassigned
@@ -149,7 +149,7 @@ extension Shard {
     }
 
     /// Makes a replica that is new here. Its directory is made by its first append.
-    private func open(_ state: PartitionImage, _ key: PartitionKey, of topic: String) -> Partition?
+    private func open(_ state: PartitionImage, _ key: PartitionKey, of topic: Identifier) -> Partition?
     {
         guard let directory = home(of: key, in: topic, state) else { return nil }
         var isOpen = false
@@ -372,7 +372,7 @@ extension Shard {
 
     // MARK: Settings
 
-    func settings(of topic: String) -> TopicSettings {
+    func settings(of topic: Identifier) -> TopicSettings {
         if let known = settingsByTopic[topic] { return known }
         let overrides = image.config(of: ConfigResource(.topic, topic))
         if overrides.isEmpty, let usualSettings { return usualSettings }
@@ -386,7 +386,7 @@ extension Shard {
         return made
     }
 
-    private func topicSettingsChanged(_ topic: String) {
+    private func topicSettingsChanged(_ topic: Identifier) {
         settingsByTopic[topic] = nil
         guard let id = image.topicID(named: topic) else { return }
         let settings = settings(of: topic)
@@ -411,7 +411,7 @@ extension Shard {
         for partition in partitionsInOrder { partition.apply(settings(of: partition.name.topic)) }
     }
 
-    private func texts(of broker: String) -> [String: String] {
+    private func texts(of broker: Identifier) -> [String: String] {
         var texts: [String: String] = [:]
         for (name, value) in image.config(of: ConfigResource(.broker, broker)) {
             texts[name] = value

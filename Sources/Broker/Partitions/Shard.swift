@@ -34,7 +34,7 @@ final class Shard {
     /// The node's part in the cluster, on the metadata loop. Set before the loops serve.
     var cluster: LoopBound<ClusterLink>?
     /// Settings of topics, by name, until they change.
-    var settingsByTopic: [String: TopicSettings] = [:]
+    var settingsByTopic: [Identifier: TopicSettings] = [:]
     /// Those of topics that have no settings of their own; nil until one was asked for.
     var usualSettings: TopicSettings?
     /// Who may do what; nil where everybody may do everything.

@@ -55,7 +55,7 @@ final class PeerConnection {
     let port: UInt16
     private let loop: any Loop
     private let transport: any Transport
-    private let clientID: String
+    private let clientID: Identifier
     private let security: PeerSecurity
     private let options: SocketOptions
     var backoff = PeerBackoff()
@@ -100,7 +100,7 @@ final class PeerConnection {
     }
 
     init(
-        host: String, port: UInt16, clientID: String, loop: any Loop, transport: any Transport,
+        host: String, port: UInt16, clientID: Identifier, loop: any Loop, transport: any Transport,
         security: PeerSecurity = .none, frameLimit: Int = 128 << 20, receiveBufferBytes: Int = 0
     ) {
         self.host = host

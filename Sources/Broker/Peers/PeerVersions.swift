@@ -40,7 +40,7 @@ struct PeerVersions: Hashable, Sendable {
     }
 
     static func question(
-        _ version: Int16, correlationID: Int32, clientID: String
+        _ version: Int16, correlationID: Int32, clientID: Identifier
     ) -> SharedBytes {
         let request = version >= 3 ? question : ApiVersionsRequest()
         do throws(EncodeError) {

@@ -7,7 +7,7 @@ internal import Transactions
 
 /// A producer's part of a transaction on its way into a partition.
 struct EnlistingWish: Equatable, Sendable {
-    let transactionalID: String
+    let transactionalID: Identifier
     let producer: ProducerClaim
     /// The producer leaves it to the leader to enlist the partition; others have done so, and the leader makes sure.
     let isLeaders: Bool

@@ -15,7 +15,7 @@ struct FirstBatches {
 
     /// One producer on one partition, whose topic the request has named or given the id of.
     struct Key: Hashable {
-        let topic: String
+        let topic: Identifier
         let topicID: UUID
         let partition: Int32
         let producer: ProducerID

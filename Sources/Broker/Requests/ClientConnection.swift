@@ -95,7 +95,7 @@ final class ClientConnection: ConnectionHandler {
     var peer: String { connection.peer }
 
     /// Who asks, as `User:ann`: who has logged in, or, where nobody does, whom the certificate names, if there is one.
-    func principal() throws(RequestError) -> String {
+    func principal() throws(RequestError) -> Identifier {
         if let known = identity.principal { return known }
         let subject = identity.login == nil ? connection.peerSubject : nil
         guard

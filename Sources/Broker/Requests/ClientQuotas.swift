@@ -100,7 +100,7 @@ extension Shard {
     /// quotas.
     func refusal(ofConnectionFrom address: String, by listener: ListenerContext) -> String? {
         if listener.kind == .broker, image.hasQuotas,
-            let rate = image.quota(.connectionCreationRate, address: address),
+            let rate = image.quota(.connectionCreationRate, address: Identifier(address)),
             !node.clientQuotas.takeOne(
                 of: .init(limit: .connectionCreationRate, address: address), rate: rate,
                 seconds: quotaSeconds, at: loop.now)

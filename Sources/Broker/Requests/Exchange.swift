@@ -25,7 +25,7 @@ public final class Exchange: Sendable {
     public let receivedAt: Instant
     let frame: SharedBytes
     /// Who asks, as `User:ann`.
-    let principal: String
+    let principal: Identifier
     /// Whether he has logged in by a delegation token, which gives no right to tokens (KIP-48).
     let isByToken: Bool
     private let origin: Origin
@@ -44,7 +44,7 @@ public final class Exchange: Sendable {
     /// `redirected`: how a forwarded request is told that this controller is not the active one.
     init(
         header: RequestHeader, body: SharedBytes, frame: SharedBytes, listener: ListenerContext,
-        peer: String, principal: String = AccessRule.anonymous, isByToken: Bool = false,
+        peer: String, principal: Identifier = AccessRule.anonymous, isByToken: Bool = false,
         receivedAt: Instant, origin: Origin,
         redirected: (@Sendable () -> Void)? = nil, budget: RequestBudget? = nil,
         responses: ResponseBudget? = nil, reservation: ResponseReservation? = nil
@@ -182,9 +182,8 @@ public final class Exchange: Sendable {
     }
 
     /// Who asks, as limits name him: without the kind of his name.
-    var user: String {
-        guard let colon = principal.utf8.firstIndex(of: UInt8(ascii: ":")) else { return principal }
-        return String(principal[principal.utf8.index(after: colon)...])
+    var user: Identifier {
+        principal.utf8.contains(UInt8(ascii: ":")) ? principal.principalName : principal
     }
 
     /// Whether the request came inside an Envelope.

@@ -18,13 +18,13 @@ enum PeerAddress {
     }
 
     /// The address as access rules name it: Kafka writes all eight groups of an IPv6 address.
-    static func ruleHost(of peer: String) -> String {
+    static func ruleHost(of peer: String) -> Identifier {
         let host = host(of: peer)
-        return host.utf8.contains(colon) ? text(of: bytes(of: peer)) : host
+        return Identifier(host.utf8.contains(colon) ? text(of: bytes(of: peer)) : host)
     }
 
     /// The address as groups show it: behind a slash.
-    static func shownHost(of peer: String) -> String { "/" + ruleHost(of: peer) }
+    static func shownHost(of peer: String) -> Identifier { "/\(ruleHost(of: peer))" }
 
     /// An IPv4 address as four bytes, an IPv6 address as sixteen; empty for anything else.
     static func bytes(of peer: String) -> SharedBytes {

@@ -10,9 +10,9 @@ final class ShardShares {
     static let countMax = 100_000
 
     private unowned let shard: Shard
-    private var groups: [String: [PartitionKey: SharedPartition]] = [:]
+    private var groups: [Identifier: [PartitionKey: SharedPartition]] = [:]
     /// Of groups that were asked about, until they change.
-    private var settings: [String: ShareSettings] = [:]
+    private var settings: [Identifier: ShareSettings] = [:]
     private static let settingsMax = 1000
     private var count = 0
     let metrics: ShareMetrics
@@ -55,7 +55,7 @@ final class ShardShares {
     }
 
     /// Parks a fetch: `watch` fires when one of the partitions has more than was seen.
-    func watch(_ parts: [(key: PartitionKey, seen: UInt64)], of group: String, _ watch: ShareWatch)
+    func watch(_ parts: [(key: PartitionKey, seen: UInt64)], of group: Identifier, _ watch: ShareWatch)
     {
         for part in parts {
             guard let shared = groups[group]?[part.key] else { return watch.fire() }
@@ -90,7 +90,7 @@ final class ShardShares {
         for shared in inOrder(groups[member.group]) { shared.left(member.id) }
     }
 
-    private func begin(_ partition: Partition, with group: String) -> SharedPartition? {
+    private func begin(_ partition: Partition, with group: Identifier) -> SharedPartition? {
         guard count < Self.countMax else { return nil }
         let shared = SharedPartition(group: group, partition, self)
         groups[group, default: [:]][partition.key] = shared
@@ -123,7 +123,7 @@ final class ShardShares {
         for shared in partition.sharers { end(shared) }
     }
 
-    func settings(of group: String) -> ShareSettings {
+    func settings(of group: Identifier) -> ShareSettings {
         if let known = settings[group] { return known }
         var overrides: [String: String] = [:]
         for (name, value) in shard.image.config(of: ConfigResource(.group, group)) {
@@ -136,7 +136,7 @@ final class ShardShares {
     }
 
     /// The settings of one group have changed, or those of the broker.
-    func settingsChanged(of group: String? = nil) {
+    func settingsChanged(of group: Identifier? = nil) {
         if let group { settings[group] = nil } else { settings = [:] }
         for group in group.map({ [$0] }) ?? groups.keys.sorted() {
             for shared in inOrder(groups[group]) { shared.settingsChanged(settings(of: group)) }

@@ -48,7 +48,7 @@ enum ShareFetchResponseRenderer {
             frame.writer.int32(node.id.rawValue)
             frame.writer.compact(node.host)
             frame.writer.int32(node.port)
-            frame.writer.compact(node.rack)
+            frame.writer.compact(node.rack?.text)
             frame.writer.unsignedVarint(0)
         }
         frame.writer.unsignedVarint(0)

@@ -52,7 +52,7 @@ extension Shard {
 
     /// Why a request of a share group is refused as a whole; else its member.
     func shareMember(
-        _ group: String?, _ id: String?, _ access: Access?
+        _ group: Identifier?, _ id: Identifier?, _ access: Access?
     ) -> Result<ShareMember, ShareRequestRefusal> {
         guard servesShareGroups else {
             return .failure(ShareRequestRefusal(code: .unsupportedVersion))

@@ -21,7 +21,7 @@ final class SharedPartition {
     /// How soon records are given out after it is known that nobody else does.
     static let proofMax = Duration.milliseconds(50)
 
-    let group: String
+    let group: Identifier
     let partition: Partition
     unowned let shares: ShardShares
     private var shard: Shard { partition.shard }
@@ -38,9 +38,9 @@ final class SharedPartition {
     private let begunAt: Instant
 
     /// Who has fetched, and has not left since.
-    private var members: Set<String> = []
+    private var members: Set<Identifier> = []
     /// Those of them to whom nothing is given before it is known that the state has not been set anew.
-    private var newcomers: Set<String> = []
+    private var newcomers: Set<Identifier> = []
     private var queue = ShareQueue()
     /// Counts what may have made records available.
     private(set) var changes: UInt64 = 0
@@ -60,7 +60,7 @@ final class SharedPartition {
         case had(until: Instant)
     }
 
-    init(group: String, _ partition: Partition, _ shares: ShardShares) {
+    init(group: Identifier, _ partition: Partition, _ shares: ShardShares) {
         self.group = group
         self.partition = partition
         self.shares = shares
@@ -163,11 +163,11 @@ final class SharedPartition {
 
     // MARK: Members
 
-    func has(_ member: String) -> Bool { members.contains(member) }
+    func has(_ member: Identifier) -> Bool { members.contains(member) }
 
     /// A member fetches. If it is new, the group may be too: a namesake of the one known here, or one whose offsets
     /// were altered while it had no members.
-    func joined(_ member: String) {
+    func joined(_ member: Identifier) {
         guard members.insert(member).inserted, let epoch = mind?.stateEpoch else { return }
         newcomers.insert(member)
         let request = ReadShareGroupStateSummaryRequest(group, about: [partition.key]) { _, part in
@@ -181,10 +181,10 @@ final class SharedPartition {
         }
     }
 
-    func isUncertain(to member: String) -> Bool { newcomers.contains(member) }
+    func isUncertain(to member: Identifier) -> Bool { newcomers.contains(member) }
 
     /// A member's session is over. The last one takes the partition with it, once all is stored.
-    func left(_ member: String) {
+    func left(_ member: Identifier) {
         members.remove(member)
         newcomers.remove(member)
         mind?.memberLeft(member)
@@ -199,7 +199,7 @@ final class SharedPartition {
 
     /// What a member says of its records. `done` is called once, when it counts or does not.
     func acknowledge(
-        _ words: ShareAcknowledgement, by member: String, _ done: @escaping (ErrorCode) -> Void
+        _ words: ShareAcknowledgement, by member: Identifier, _ done: @escaping (ErrorCode) -> Void
     ) {
         guard mind != nil else { return done(.invalidRecordState) }
         ticketCount += 1

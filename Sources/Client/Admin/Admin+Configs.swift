@@ -1,4 +1,4 @@
-internal import Model
+public import Model
 internal import Wire
 internal import WireMessages
 
@@ -23,8 +23,8 @@ extension Admin {
     /// Returns the value of one setting for many topics, in a single request. The result omits topics that do
     /// not exist and topics whose configuration the client is not authorized to describe.
     public func topicConfig(
-        _ key: String, of topics: [String]
-    ) async throws(ClientError) -> [String: String] {
+        _ key: String, of topics: [Identifier]
+    ) async throws(ClientError) -> [Identifier: String] {
         guard !topics.isEmpty else { return [:] }
         var request = DescribeConfigsRequest()
         request.resources = topics.map { topic in
@@ -34,7 +34,7 @@ extension Admin {
             resource.configurationKeys = [key]
             return resource
         }
-        var values: [String: String] = [:]
+        var values: [Identifier: String] = [:]
         for result in try await ask(request).message.results where result.errorCode == .none {
             values[result.resourceName] = result.configs.first { $0.name == key }?.value
         }
@@ -45,8 +45,8 @@ extension Admin {
     /// groups and client metrics only where something was set (KIP-1142).
     public func listConfigResources(
         _ kind: ConfigResource.Kind
-    ) async throws(ClientError) -> [String] {
-        try await retrying("listing config resources") { left throws(ClientError) -> [String] in
+    ) async throws(ClientError) -> [Identifier] {
+        try await retrying("listing config resources") { left throws(ClientError) -> [Identifier] in
             var request = ListConfigResourcesRequest()
             request.resourceTypes = [kind.rawValue]
             let answer = try await ask(request, versions: 1...1, within: left).message
@@ -97,7 +97,7 @@ extension Admin {
     private func destination(for resource: ConfigResource) -> Destination {
         switch resource.kind {
         case .broker, .brokerLogger:
-            Int32(resource.name).map { .node(BrokerID($0)) } ?? .any
+            Int32(resource.name.text).map { .node(BrokerID($0)) } ?? .any
         case .topic, .clientMetrics, .group:
             .any
         }

@@ -5,7 +5,7 @@ internal import WireMessages
 extension Admin {
     /// What a group has committed, in these partitions or in all; those without an offset are absent.
     public func listGroupOffsets(
-        _ group: String, of partitions: [TopicPartition]? = nil, requireStable: Bool = false
+        _ group: Identifier, of partitions: [TopicPartition]? = nil, requireStable: Bool = false
     ) async throws(ClientError) -> [TopicPartition: CommittedOffset] {
         var wanted = OffsetFetchRequest.OffsetFetchRequestGroup()
         wanted.groupID = group
@@ -32,7 +32,7 @@ extension Admin {
 
     /// Sets committed offsets of a group without members; a result for each partition.
     public func alterGroupOffsets(
-        _ group: String, _ offsets: [TopicPartition: CommittedOffset]
+        _ group: Identifier, _ offsets: [TopicPartition: CommittedOffset]
     ) async throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] {
         guard !offsets.isEmpty else { return [] }
         var request = OffsetCommitRequest()
@@ -56,7 +56,7 @@ extension Admin {
 
     /// Forgets committed offsets in partitions that no member reads; a result for each.
     public func deleteGroupOffsets(
-        _ group: String, of partitions: [TopicPartition]
+        _ group: Identifier, of partitions: [TopicPartition]
     ) async throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] {
         var request = OffsetDeleteRequest()
         request.groupID = group

@@ -11,7 +11,7 @@ extension Admin {
         states: [String] = [], types: [String] = []
     ) async throws(ClientError) -> [GroupListing] {
         let nodes = try await describeCluster().nodes
-        var found: [String: GroupListing] = [:]
+        var found: [Identifier: GroupListing] = [:]
         for node in nodes where !node.isFenced {
             for group in try await groups(of: node.id, states, types) { found[group.id] = group }
         }
@@ -54,7 +54,7 @@ extension Admin {
     /// - Parameter history: ask for its last rebalances too.
     /// - Throws: `refused(groupIdNotFound)` if there is none.
     public func describeGroup(
-        _ id: String, history: Bool = false
+        _ id: Identifier, history: Bool = false
     ) async throws(ClientError) -> GroupDescription {
         try await atCoordinator(of: id, "describing group \(id)") {
             node, left throws(ClientError) -> GroupDescription in
@@ -68,7 +68,7 @@ extension Admin {
 
     /// Nil if the group is of another kind, or the broker does not know the question.
     private func consumerGroup(
-        _ id: String, _ question: [RawTaggedField], at node: NodeDescription,
+        _ id: Identifier, _ question: [RawTaggedField], at node: NodeDescription,
         within left: Duration
     ) async throws(ClientError) -> GroupDescription? {
         var request = ConsumerGroupDescribeRequest()
@@ -107,7 +107,7 @@ extension Admin {
     }
 
     private func classicGroup(
-        _ id: String, _ question: [RawTaggedField], at node: NodeDescription,
+        _ id: Identifier, _ question: [RawTaggedField], at node: NodeDescription,
         within left: Duration
     ) async throws(ClientError) -> GroupDescription {
         var request = DescribeGroupsRequest()
@@ -129,7 +129,7 @@ extension Admin {
                 epoch: nil, target: nil, isUpgraded: nil)
         }
         return GroupDescription(
-            id: id, isClassic: true, state: group.groupState, assignor: group.protocolData,
+            id: id, isClassic: true, state: group.groupState, assignor: group.protocolData.text,
             epoch: nil, targetEpoch: nil, members: members.sorted { $0.id < $1.id },
             coordinator: node, history: try GroupRebalance.all(in: group.unknownTaggedFields))
     }
@@ -141,9 +141,9 @@ extension Admin {
 
     /// Deletes groups without members; a result for each.
     public func deleteGroups(
-        _ ids: [String]
-    ) async -> [(id: String, failure: ClientError?)] {
-        var results: [(id: String, failure: ClientError?)] = []
+        _ ids: [Identifier]
+    ) async -> [(id: Identifier, failure: ClientError?)] {
+        var results: [(id: Identifier, failure: ClientError?)] = []
         for id in ids {
             do {
                 try await atCoordinator(of: id, "deleting group \(id)") {
@@ -163,7 +163,7 @@ extension Admin {
 
     /// Removes members from a classic group; a result for each, in the order given.
     public func removeMembers(
-        _ members: [GroupMemberName], from id: String, reason: String
+        _ members: [GroupMemberName], from id: Identifier, reason: String
     ) async throws(ClientError) -> [(member: GroupMemberName, failure: ClientError?)] {
         var request = LeaveGroupRequest()
         request.groupID = id
@@ -220,7 +220,7 @@ extension Admin {
 
     /// Asks the coordinator of a group, or of a transactional id, wherever it is by now.
     func atCoordinator<R: Sendable>(
-        of key: String, kind: CoordinatedKind = .group, _ operation: String,
+        of key: Identifier, kind: CoordinatedKind = .group, _ operation: String,
         _ body: (_ node: NodeDescription, _ left: Duration) async throws(ClientError) -> R
     ) async throws(ClientError) -> R {
         try await retrying(operation) { left throws(ClientError) -> R in
@@ -230,7 +230,7 @@ extension Admin {
     }
 
     private func coordinator(
-        of key: String, _ kind: CoordinatedKind, within left: Duration
+        of key: Identifier, _ kind: CoordinatedKind, within left: Duration
     ) async throws(ClientError) -> NodeDescription {
         var request = FindCoordinatorRequest()
         request.keyType = kind.rawValue

@@ -27,7 +27,7 @@ public struct LogDirectoryDescription: Hashable, Sendable {
 extension Admin {
     /// The log directories of one broker, in its order.
     public func describeLogDirectories(
-        of broker: BrokerID, topics: [(name: String, partitions: [Int32])]? = nil
+        of broker: BrokerID, topics: [(name: Identifier, partitions: [Int32])]? = nil
     ) async throws(ClientError) -> [LogDirectoryDescription] {
         try await retrying("describing log directories") {
             left throws(ClientError) -> [LogDirectoryDescription] in

@@ -19,7 +19,7 @@ extension Admin {
     ) async throws(ClientError) -> ProbeAnswer {
         var resource = DescribeConfigsRequest.DescribeConfigsResource()
         resource.resourceType = ConfigResource.Kind.broker.rawValue
-        resource.resourceName = String(broker.rawValue)
+        resource.resourceName = Identifier(node: broker)
         resource.configurationKeys = ["node.id"]
         var request = DescribeConfigsRequest()
         request.resources = [resource]

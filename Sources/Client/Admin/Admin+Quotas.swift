@@ -1,4 +1,4 @@
-internal import Model
+public import Model
 internal import WireMessages
 
 /// Whose traffic is bounded: pairs of type and name, nil for the default of the type (KIP-546).
@@ -10,9 +10,9 @@ public struct QuotaEntityPart: Hashable, Sendable {
     }
 
     public let kind: Kind
-    public let name: String?
+    public let name: Identifier?
 
-    public init(_ kind: Kind, _ name: String?) {
+    public init(_ kind: Kind, _ name: Identifier?) {
         self.kind = kind
         self.name = name
     }
@@ -21,7 +21,7 @@ public struct QuotaEntityPart: Hashable, Sendable {
 /// Which entities are meant.
 public enum QuotaMatch: Hashable, Sendable {
     /// That of this name; nil for the default.
-    case exactly(String?)
+    case exactly(Identifier?)
     case any
 }
 

@@ -20,15 +20,15 @@ public enum ScramCredentialChange: Sendable {
 extension Admin {
     /// The credentials of users, by name. Nil for all who have some; a named one without any is left out.
     public func describeScramCredentials(
-        of users: [String]?
-    ) async throws(ClientError) -> [(user: String, credentials: [ScramCredentialInfo])] {
+        of users: [Identifier]?
+    ) async throws(ClientError) -> [(user: Identifier, credentials: [ScramCredentialInfo])] {
         var request = DescribeUserScramCredentialsRequest()
         request.users = users?.map { .init(name: $0) }
         let asked = request
         return try await retrying("describing SCRAM credentials") { left throws(ClientError) in
             let answer = try await ask(asked, within: left).message
             try answer.errorCode.check(answer.errorMessage)
-            var found: [(user: String, credentials: [ScramCredentialInfo])] = []
+            var found: [(user: Identifier, credentials: [ScramCredentialInfo])] = []
             for result in answer.results where result.errorCode != .resourceNotFound {
                 try result.errorCode.check(result.errorMessage)
                 found.append(
@@ -45,7 +45,7 @@ extension Admin {
 
     /// Changes credentials of one user, all or none. Passwords are salted here, and never sent.
     public func alterScramCredentials(
-        of user: String, _ changes: [ScramCredentialChange]
+        of user: Identifier, _ changes: [ScramCredentialChange]
     ) async throws(ClientError) {
         var request = AlterUserScramCredentialsRequest()
         for change in changes {

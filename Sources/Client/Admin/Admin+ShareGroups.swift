@@ -22,7 +22,7 @@ extension Admin {
     /// One share group, from its coordinator.
     ///
     /// - Throws: `refused(groupIdNotFound)` if there is none.
-    public func describeShareGroup(_ id: String) async throws(ClientError) -> GroupDescription {
+    public func describeShareGroup(_ id: Identifier) async throws(ClientError) -> GroupDescription {
         var request = ShareGroupDescribeRequest()
         request.groupIDs = [id]
         let asked = request
@@ -51,7 +51,7 @@ extension Admin {
 
     /// Where a share group stands in all partitions that it has read, or is to read.
     public func listShareGroupOffsets(
-        _ id: String
+        _ id: Identifier
     ) async throws(ClientError) -> [TopicPartition: ShareOffset] {
         var wanted = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup()
         wanted.groupID = id
@@ -82,7 +82,7 @@ extension Admin {
 
     /// Sets where a share group without members goes on; a result for each partition, ascending.
     public func alterShareGroupOffsets(
-        _ id: String, _ offsets: [TopicPartition: Offset]
+        _ id: Identifier, _ offsets: [TopicPartition: Offset]
     ) async throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] {
         guard !offsets.isEmpty else { return [] }
         typealias Request = AlterShareGroupOffsetsRequest
@@ -118,8 +118,8 @@ extension Admin {
 
     /// Forgets where a share group without members stands in topics; a result for each, ascending.
     public func deleteShareGroupOffsets(
-        _ id: String, of topics: [String]
-    ) async throws(ClientError) -> [(topic: String, failure: ClientError?)] {
+        _ id: Identifier, of topics: [Identifier]
+    ) async throws(ClientError) -> [(topic: Identifier, failure: ClientError?)] {
         var request = DeleteShareGroupOffsetsRequest()
         request.groupID = id
         request.topics = Set(topics).sorted().map { name in
@@ -140,7 +140,7 @@ extension Admin {
 
     /// Asks the coordinator of a share group, wherever it is by now.
     private func atShareCoordinator<R: Sendable>(
-        of id: String, _ operation: String,
+        of id: Identifier, _ operation: String,
         _ body: (_ node: NodeDescription, _ left: Duration) async throws(ClientError) -> R
     ) async throws(ClientError) -> R {
         do { return try await atCoordinator(of: id, operation, body) } catch {

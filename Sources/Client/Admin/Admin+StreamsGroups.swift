@@ -1,4 +1,4 @@
-internal import Model
+public import Model
 internal import Wire
 internal import WireMessages
 
@@ -7,7 +7,7 @@ extension Admin {
     ///
     /// - Throws: `refused(groupIdNotFound)` if there is none.
     public func describeStreamsGroup(
-        _ id: String
+        _ id: Identifier
     ) async throws(ClientError) -> StreamsGroupDescription {
         var request = StreamsGroupDescribeRequest()
         request.groupIDs = [id]

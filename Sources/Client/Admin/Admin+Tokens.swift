@@ -6,14 +6,14 @@ internal import WireMessages
 /// `User:ann`.
 public struct DelegationToken: Hashable, Sendable {
     /// The user's name to log in with by SCRAM, with `tokenauth=true`.
-    public let id: String
+    public let id: Identifier
     /// In base64, the password.
     public let hmac: SharedBytes
-    public let owner: String
+    public let owner: Identifier
     /// Who has asked for it; empty if the server is too old to say.
-    public let requester: String
+    public let requester: Identifier
     /// Who may renew it beside its owner.
-    public let renewers: [String]
+    public let renewers: [Identifier]
     public let issued: Timestamp
     /// When it ends unless it is renewed.
     public let expiry: Timestamp
@@ -26,7 +26,7 @@ extension Admin {
     /// Issues a token for `owner`, nil for oneself. It is not tried again after a broken connection, or there might
     /// be two.
     public func createDelegationToken(
-        for owner: String? = nil, renewers: [String] = [], lifetime: Duration? = nil
+        for owner: Identifier? = nil, renewers: [Identifier] = [], lifetime: Duration? = nil
     ) async throws(ClientError) -> DelegationToken {
         var request = CreateDelegationTokenRequest()
         let named = owner.map(Self.parts)
@@ -77,7 +77,7 @@ extension Admin {
 
     /// The tokens that the client may see: all, or those of some owners and renewers.
     public func describeDelegationTokens(
-        of owners: [String]? = nil
+        of owners: [Identifier]? = nil
     ) async throws(ClientError) -> [DelegationToken] {
         let request = DescribeDelegationTokenRequest(
             owners: owners?.map(Self.parts).map {
@@ -101,12 +101,11 @@ extension Admin {
     }
 
     /// `User:ann` in its parts.
-    private static func parts(_ principal: String) -> (type: String, name: String) {
-        let parts = principal.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
-        return (String(parts[0]), parts.count == 2 ? String(parts[1]) : "")
+    private static func parts(_ principal: Identifier) -> (type: Identifier, name: Identifier) {
+        (principal.principalType, principal.principalName)
     }
 
-    private static func text(_ type: String, _ name: String) -> String {
+    private static func text(_ type: Identifier, _ name: Identifier) -> Identifier {
         type.isEmpty ? "" : "\(type):\(name)"
     }
 }

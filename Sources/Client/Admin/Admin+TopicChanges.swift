@@ -72,7 +72,7 @@ extension Admin {
     }
 
     /// Removes topics. Throws the first failure.
-    public func deleteTopics(_ names: [String]) async throws(ClientError) {
+    public func deleteTopics(_ names: [Identifier]) async throws(ClientError) {
         var request = DeleteTopicsRequest()
         // Names were a list of their own up to version 5; which one is sent depends on the version.
         request.topicNames = names
@@ -117,7 +117,7 @@ extension Admin {
 
     /// Raises a topic's number of partitions to `count`; `assignment` places the new ones.
     public func createPartitions(
-        of topic: String, count: Int32, assignment: [[BrokerID]]? = nil
+        of topic: Identifier, count: Int32, assignment: [[BrokerID]]? = nil
     ) async throws(ClientError) {
         try await retrying("adding partitions to \(topic)") { left throws(ClientError) -> Void in
             var entry = CreatePartitionsRequest.CreatePartitionsTopic()

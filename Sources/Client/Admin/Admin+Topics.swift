@@ -22,8 +22,8 @@ extension Admin {
 
     /// Topics by name, in the order asked for; a failure for each that cannot be described.
     public func describeTopics(
-        _ names: [String], partitionsPerAnswer: Int32 = 2_000
-    ) async throws(ClientError) -> [(name: String, result: Result<TopicDescription, ClientError>)] {
+        _ names: [Identifier], partitionsPerAnswer: Int32 = 2_000
+    ) async throws(ClientError) -> [(name: Identifier, result: Result<TopicDescription, ClientError>)] {
         guard !names.isEmpty else { return [] }
         do {
             return try await describePaged(names, partitionsPerAnswer: partitionsPerAnswer)
@@ -35,9 +35,9 @@ extension Admin {
 
     /// Page by page, with eligible leaders (KIP-966).
     private func describePaged(
-        _ names: [String], partitionsPerAnswer: Int32
-    ) async throws(ClientError) -> [(name: String, result: Result<TopicDescription, ClientError>)] {
-        var found: [String: Result<TopicDescription, ClientError>] = [:]
+        _ names: [Identifier], partitionsPerAnswer: Int32
+    ) async throws(ClientError) -> [(name: Identifier, result: Result<TopicDescription, ClientError>)] {
+        var found: [Identifier: Result<TopicDescription, ClientError>] = [:]
         var cursor: DescribeTopicPartitionsRequest.Cursor?
         // The cursor goes by name, so the question must be in that order.
         let sorted = Set(names).sorted()
@@ -74,7 +74,7 @@ extension Admin {
 
     private static func merge(
         _ topic: DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic,
-        named name: String, into found: inout [String: Result<TopicDescription, ClientError>]
+        named name: Identifier, into found: inout [Identifier: Result<TopicDescription, ClientError>]
     ) {
         guard topic.errorCode == .none else {
             found[name] = .failure(.refused(topic.errorCode, message: nil))
@@ -99,8 +99,8 @@ extension Admin {
     }
 
     private func describeByMetadata(
-        _ names: [String]
-    ) async throws(ClientError) -> [(name: String, result: Result<TopicDescription, ClientError>)] {
+        _ names: [Identifier]
+    ) async throws(ClientError) -> [(name: Identifier, result: Result<TopicDescription, ClientError>)] {
         let answer = try await metadata(of: names)
         return names.map { name in
             guard let topic = answer.topics.first(where: { $0.name == name }) else {
@@ -118,7 +118,7 @@ extension Admin {
 
     /// Asks for a topic as a consumer does: brokers that make topics on demand make it if it is not there.
     /// Answers with its partitions.
-    public func demandTopic(_ name: String) async throws(ClientError) -> [TopicPartition] {
+    public func demandTopic(_ name: Identifier) async throws(ClientError) -> [TopicPartition] {
         var code = ErrorCode.unknownTopicOrPartition
         for _ in 0..<Self.demandLimit.attempts {
             guard let topic = try await metadata(of: [name], makesMissing: true).topics.first else {
@@ -138,7 +138,7 @@ extension Admin {
 
     /// The layout of topics as metadata tells it.
     func metadata(
-        of names: [String], makesMissing: Bool = false
+        of names: [Identifier], makesMissing: Bool = false
     ) async throws(ClientError) -> MetadataResponse {
         try await retrying("finding topics") {
             left throws(ClientError) -> MetadataResponse in

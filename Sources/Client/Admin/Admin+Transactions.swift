@@ -38,7 +38,7 @@ extension Admin {
     ///
     /// - Throws: `refused(transactionalIdNotFound)` if there is none.
     public func describeTransaction(
-        _ id: String
+        _ id: Identifier
     ) async throws(ClientError) -> TransactionDescription {
         try await atCoordinator(of: id, kind: .transaction, "describing transaction \(id)") {
             node, left throws(ClientError) -> TransactionDescription in
@@ -64,7 +64,7 @@ extension Admin {
     /// Ends the transaction of an id by fencing its producer, who may write no more.
     ///
     /// - Throws: `refused(transactionalIdNotFound)` if there is none.
-    public func forceTerminateTransaction(of id: String) async throws(ClientError) {
+    public func forceTerminateTransaction(of id: Identifier) async throws(ClientError) {
         // Who begins with an id that is not there makes it.
         let timeout = try await describeTransaction(id).timeout
         _ = try await beginProducer(of: id, timeout: timeout)
@@ -72,7 +72,7 @@ extension Admin {
 
     /// Who writes under a transactional id from now on. Whoever did before is fenced, and what he left is aborted.
     public func beginProducer(
-        of id: String, timeout: Duration
+        of id: Identifier, timeout: Duration
     ) async throws(ClientError) -> (id: ProducerID, epoch: Int16) {
         var request = InitProducerIdRequest()
         request.transactionalID = id
@@ -88,7 +88,7 @@ extension Admin {
 
     /// Commits the transaction of a producer, and tells as who it goes on (KIP-890).
     public func commitTransaction(
-        of id: String, by producer: (id: ProducerID, epoch: Int16)
+        of id: Identifier, by producer: (id: ProducerID, epoch: Int16)
     ) async throws(ClientError) -> (id: ProducerID, epoch: Int16) {
         var request = EndTxnRequest()
         request.transactionalID = id

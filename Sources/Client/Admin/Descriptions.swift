@@ -4,7 +4,7 @@ public import Model
 public struct NodeDescription: Hashable, Sendable {
     public let id: BrokerID
     public let address: ServerAddress
-    public let rack: String?
+    public let rack: Identifier?
     /// A fenced broker leads nothing and serves no clients.
     public let isFenced: Bool
 }
@@ -37,7 +37,7 @@ public struct PartitionDescription: Hashable, Sendable {
 
 /// A topic with its partitions.
 public struct TopicDescription: Hashable, Sendable {
-    public let name: String
+    public let name: Identifier
     public let id: TopicID
     public let isInternal: Bool
     /// Ascending by number.
@@ -46,7 +46,7 @@ public struct TopicDescription: Hashable, Sendable {
 
 /// A topic to be made.
 public struct NewTopic: Hashable, Sendable {
-    public var name: String
+    public var name: Identifier
     /// Nil: the broker's default.
     public var partitionCount: Int32?
     /// Nil: the broker's default.
@@ -57,7 +57,7 @@ public struct NewTopic: Hashable, Sendable {
     public var configs: [ConfigSetting]
 
     public init(
-        name: String, partitionCount: Int32? = nil, replicationFactor: Int16? = nil,
+        name: Identifier, partitionCount: Int32? = nil, replicationFactor: Int16? = nil,
         assignment: [[BrokerID]] = [], configs: [ConfigSetting] = []
     ) {
         self.name = name
@@ -92,9 +92,9 @@ public struct ConfigResource: Hashable, Sendable {
 
     public let kind: Kind
     /// Empty for what applies to all brokers.
-    public let name: String
+    public let name: Identifier
 
-    public init(_ kind: Kind, _ name: String) {
+    public init(_ kind: Kind, _ name: Identifier) {
         self.kind = kind
         self.name = name
     }

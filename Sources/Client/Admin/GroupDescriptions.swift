@@ -5,9 +5,9 @@ public struct GroupListing: Hashable, Sendable {
     /// The types of groups, as Kafka's clients and tools name them.
     public static let types = ["Classic", "Consumer", "Share", "Streams"]
 
-    public let id: String
+    public let id: Identifier
     /// `consumer` for consumers; empty for a group that only keeps offsets.
-    public let protocolType: String
+    public let protocolType: Identifier
     /// As Kafka names it: `Stable`, `Empty`, … ; empty if the broker does not tell.
     public let state: String
     /// One of `types`; empty if the broker does not tell.
@@ -17,11 +17,11 @@ public struct GroupListing: Hashable, Sendable {
 /// A group with its members.
 public struct GroupDescription: Hashable, Sendable {
     public struct Member: Hashable, Sendable {
-        public let id: String
-        public let instanceID: String?
-        public let clientID: String
+        public let id: Identifier
+        public let instanceID: Identifier?
+        public let clientID: Identifier
         /// With a slash before it, as brokers tell it.
-        public let host: String
+        public let host: Identifier
         /// Ascending; nil if it could not be read.
         public let assignment: [TopicPartition]?
         /// The member's epoch, what it is to own, and whether it speaks the new protocol: KIP-848 only.
@@ -30,7 +30,7 @@ public struct GroupDescription: Hashable, Sendable {
         public let isUpgraded: Bool?
     }
 
-    public let id: String
+    public let id: Identifier
     public let isClassic: Bool
     public let state: String
     /// The assignor, or the protocol that the members chose.
@@ -52,9 +52,9 @@ public struct GroupRebalance: Hashable, Sendable {
     /// For people.
     public let cause: String
     /// The member that caused it; empty if no member did.
-    public let member: String
+    public let member: Identifier
     /// The member that the others waited for last; empty if nobody waited.
-    public let waitedFor: String
+    public let waitedFor: Identifier
     /// Whether `waitedFor` never came, and was removed.
     public let hasTimedOut: Bool
     /// The generation, or the group's epoch, that it led to.
@@ -65,7 +65,7 @@ public struct GroupRebalance: Hashable, Sendable {
 
 /// A member of a classic group to be removed.
 public enum GroupMemberName: Hashable, Sendable {
-    case memberID(String)
+    case memberID(Identifier)
     /// A static member, by its instance.
-    case instanceID(String)
+    case instanceID(Identifier)
 }

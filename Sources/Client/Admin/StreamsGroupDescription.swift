@@ -4,11 +4,11 @@ public import Model
 public struct StreamsGroupDescription: Hashable, Sendable {
     /// Partitions of one part of the topology.
     public struct Tasks: Hashable, Sendable {
-        public let subtopology: String
+        public let subtopology: Identifier
         /// Ascending.
         public let partitions: [Int32]
 
-        public init(subtopology: String, partitions: [Int32]) {
+        public init(subtopology: Identifier, partitions: [Int32]) {
             self.subtopology = subtopology
             self.partitions = partitions
         }
@@ -30,17 +30,17 @@ public struct StreamsGroupDescription: Hashable, Sendable {
     }
 
     public struct Member: Hashable, Sendable {
-        public let id: String
-        public let clientID: String
+        public let id: Identifier
+        public let clientID: Identifier
         /// Members of one process share its disk.
-        public let processID: String
+        public let processID: Identifier
         public let epoch: Int32
         public let isClassic: Bool
         public let assignment: Assignment
         public let target: Assignment
 
         public init(
-            id: String, clientID: String, processID: String, epoch: Int32, isClassic: Bool,
+            id: Identifier, clientID: Identifier, processID: Identifier, epoch: Int32, isClassic: Bool,
             assignment: Assignment, target: Assignment
         ) {
             self.id = id
@@ -55,16 +55,16 @@ public struct StreamsGroupDescription: Hashable, Sendable {
 
     /// A part of the topology whose tasks are assigned together: one for each partition of what it reads.
     public struct Subtopology: Hashable, Sendable {
-        public let id: String
+        public let id: Identifier
         /// Topics of the user's.
-        public let sources: [String]
+        public let sources: [Identifier]
         /// Topics of the application's own.
-        public let repartitionSources: [String]
-        public let changelogs: [String]
+        public let repartitionSources: [Identifier]
+        public let changelogs: [Identifier]
 
         public init(
-            id: String, sources: [String], repartitionSources: [String] = [],
-            changelogs: [String] = []
+            id: Identifier, sources: [Identifier], repartitionSources: [Identifier] = [],
+            changelogs: [Identifier] = []
         ) {
             self.id = id
             self.sources = sources
@@ -73,7 +73,7 @@ public struct StreamsGroupDescription: Hashable, Sendable {
         }
     }
 
-    public let id: String
+    public let id: Identifier
     /// As Kafka names it: `Stable`, `NotReady`, …
     public let state: String
     public let epoch: Int32
@@ -86,7 +86,7 @@ public struct StreamsGroupDescription: Hashable, Sendable {
     public let coordinator: NodeDescription
 
     public init(
-        id: String, state: String, epoch: Int32, targetEpoch: Int32, topologyEpoch: Int32,
+        id: Identifier, state: String, epoch: Int32, targetEpoch: Int32, topologyEpoch: Int32,
         subtopologies: [Subtopology], members: [Member], coordinator: NodeDescription
     ) {
         self.id = id
@@ -100,7 +100,7 @@ public struct StreamsGroupDescription: Hashable, Sendable {
     }
 
     /// Topics that the application reads and has not made itself.
-    public var sourceTopics: Set<String> { Set(subtopologies.flatMap(\.sources)) }
+    public var sourceTopics: Set<Identifier> { Set(subtopologies.flatMap(\.sources)) }
 
     /// What members read for their active tasks, ascending.
     public var activePartitions: [TopicPartition] {

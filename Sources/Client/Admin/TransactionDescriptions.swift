@@ -2,7 +2,7 @@ public import Model
 
 /// A transactional id among others.
 public struct TransactionListing: Hashable, Sendable {
-    public let id: String
+    public let id: Identifier
     public let coordinator: BrokerID
     public let producerID: ProducerID
     /// As Kafka names it: `Ongoing`, `CompleteCommit`, …
@@ -11,7 +11,7 @@ public struct TransactionListing: Hashable, Sendable {
 
 /// A transactional id as its coordinator knows it.
 public struct TransactionDescription: Hashable, Sendable {
-    public let id: String
+    public let id: Identifier
     public let coordinator: BrokerID
     public let producerID: ProducerID
     public let producerEpoch: Int16

@@ -4,7 +4,7 @@ public import Model
 
 extension ClientDriver {
     /// Becomes a member of the share group that reads these topics, or changes them.
-    public func subscribeShared(_ topics: [String]) throws(ClientError) {
+    public func subscribeShared(_ topics: [Identifier]) throws(ClientError) {
         try core.subscribeShared(topics, now: now)
         advanceLater()
     }

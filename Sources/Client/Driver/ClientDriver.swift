@@ -219,7 +219,7 @@ extension ClientDriver {
     public var assignment: [TopicPartition] { core.assignment }
 
     /// This member's id and its generation or epoch; nil without a group.
-    public var membership: (memberID: String, epoch: Int32)? { core.membership }
+    public var membership: (memberID: Identifier, epoch: Int32)? { core.membership }
 }
 
 // MARK: - Turns

@@ -128,7 +128,7 @@ extension ClientCore {
     }
 
     /// The member's id in its group, empty while it has none, and its generation or member epoch.
-    public var membership: (memberID: String, epoch: Int32)? {
+    public var membership: (memberID: Identifier, epoch: Int32)? {
         group.map { ($0.memberID, $0.epoch) }
     }
 }

@@ -54,7 +54,7 @@ extension ClientCore {
     /// Becomes a member of the share group that reads these topics, or changes them.
     ///
     /// - Throws: `closed`.
-    public mutating func subscribeShared(_ topics: [String], now: Instant) throws(ClientError) {
+    public mutating func subscribeShared(_ topics: [Identifier], now: Instant) throws(ClientError) {
         guard !isClosed else { throw .closed }
         withShare { share, _, metadata in share.subscribe(topics, metadata: &metadata, now: now) }
     }

@@ -15,7 +15,7 @@ public struct PartitionView: Hashable, Sendable {
 
 /// What a client knows of one topic.
 public struct TopicView: Hashable, Sendable {
-    public let name: String
+    public let name: Identifier
     /// `.zero` if the server does not tell.
     public let id: TopicID
     public let isInternal: Bool
@@ -39,17 +39,17 @@ struct MetadataCache: Sendable {
     private(set) var controllerID: BrokerID = .none
     private(set) var nodes: [(id: BrokerID, address: ServerAddress)] = []
     /// Where nodes stand, of those that tell.
-    private(set) var racks: [BrokerID: String] = [:]
-    private(set) var topics: [String: TopicView] = [:]
-    private(set) var names: [TopicID: String] = [:]
+    private(set) var racks: [BrokerID: Identifier] = [:]
+    private(set) var topics: [Identifier: TopicView] = [:]
+    private(set) var names: [TopicID: Identifier] = [:]
     /// Why a wanted topic is not known, as the last answer told.
-    private(set) var topicErrors: [String: ErrorCode] = [:]
+    private(set) var topicErrors: [Identifier: ErrorCode] = [:]
     /// The first wanted topic that is refused for good, as one that this client may not know.
-    private(set) var refusedTopic: String?
+    private(set) var refusedTopic: Identifier?
     /// Why the last question was refused, if it was.
     private(set) var refusal: ClientError?
     /// Topics this client uses.
-    private var wanted: Set<String> = []
+    private var wanted: Set<Identifier> = []
     private let endpointType: ClientConfiguration.EndpointType
     private let maxAge: Duration
     private let patience: Duration
@@ -99,19 +99,19 @@ struct MetadataCache: Sendable {
     // MARK: When to ask
 
     /// The topic is used from now on.
-    mutating func want(_ topic: String) {
+    mutating func want(_ topic: Identifier) {
         guard wanted.insert(topic).inserted, topics[topic] == nil else { return }
         requestUpdate()
     }
 
     /// The topic is not used any more.
-    mutating func forget(_ topic: String) {
+    mutating func forget(_ topic: Identifier) {
         wanted.remove(topic)
         if refusedTopic == topic { findRefused() }
     }
 
     /// Why a topic is not served, if waiting does not help; a broker's own fault may pass.
-    func refusal(of topic: String) -> ErrorCode? {
+    func refusal(of topic: Identifier) -> ErrorCode? {
         guard let code = topicErrors[topic], Self.isFinal(code) else { return nil }
         return code
     }
@@ -257,7 +257,7 @@ extension MetadataCache {
 
     /// Returns whether nothing is left to ask about the topic.
     private mutating func take(
-        _ answer: MetadataResponse.MetadataResponseTopic, named name: String
+        _ answer: MetadataResponse.MetadataResponseTopic, named name: Identifier
     ) -> Bool {
         guard answer.errorCode == .none else {
             topicErrors[name] = answer.errorCode
@@ -298,7 +298,7 @@ extension MetadataCache {
         }
     }
 
-    private mutating func drop(_ name: String) {
+    private mutating func drop(_ name: Identifier) {
         guard let old = topics.removeValue(forKey: name) else { return }
         if names[old.id] == name { names[old.id] = nil }
     }

@@ -2,9 +2,9 @@ internal import Model
 
 /// A member as an assignor sees it.
 struct AssignableMember: Equatable, Sendable {
-    let id: String
-    let instanceID: String?
-    let rack: String?
+    let id: Identifier
+    let instanceID: Identifier?
+    let rack: Identifier?
     /// Ids of the topics it subscribes to.
     let topics: Set<TopicID>
     /// What it was to have until now.
@@ -14,12 +14,12 @@ struct AssignableMember: Equatable, Sendable {
 /// A topic as an assignor sees it.
 struct AssignableTopic: Equatable, Sendable {
     let id: TopicID
-    let name: String
+    let name: Identifier
     let partitionCount: Int32
     /// The racks that hold a replica, by partition; empty where racks are not told.
-    let racks: [Set<String>]
+    let racks: [Set<Identifier>]
 
-    func isIn(_ rack: String?, _ partition: Int32) -> Bool {
+    func isIn(_ rack: Identifier?, _ partition: Int32) -> Bool {
         guard let rack, racks.indices.contains(Int(partition)) else { return false }
         return racks[Int(partition)].contains(rack)
     }
@@ -35,7 +35,7 @@ enum ConsumerAssignor: String, Sendable {
     /// What each member is to have. Members are sorted by id, topics by name.
     func assign(
         _ members: [AssignableMember], _ topics: [AssignableTopic]
-    ) -> [String: PartitionSet] {
+    ) -> [Identifier: PartitionSet] {
         switch self {
         case .uniform: UniformAssignment(members, topics).result()
         case .range: Self.range(members, topics)
@@ -44,8 +44,8 @@ enum ConsumerAssignor: String, Sendable {
 
     private static func range(
         _ members: [AssignableMember], _ topics: [AssignableTopic]
-    ) -> [String: PartitionSet] {
-        var result: [String: PartitionSet] = [:]
+    ) -> [Identifier: PartitionSet] {
+        var result: [Identifier: PartitionSet] = [:]
         for member in members { result[member.id] = PartitionSet() }
         // Static members keep their place in the row, whatever ids they are given.
         let row = members.sorted {

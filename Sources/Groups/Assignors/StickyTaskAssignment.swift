@@ -1,8 +1,10 @@
+internal import Model
+
 /// A member of a streams group as an assignor sees it.
 struct AssignableThread: Equatable, Sendable {
-    let id: String
-    let processID: String
-    let tags: [String: String]
+    let id: Identifier
+    let processID: Identifier
+    let tags: [Identifier: Identifier]
     /// What it was to have until now.
     let current: StreamsTasks
 }
@@ -17,7 +19,7 @@ struct AssignableThread: Equatable, Sendable {
 struct StickyTaskAssignment {
     /// The threads of one process.
     private struct Process {
-        let tags: [String: String]
+        let tags: [Identifier: Identifier]
         var members: [Int] = []
         var taskCount = 0
 
@@ -41,7 +43,7 @@ struct StickyTaskAssignment {
         self.members = members
         given = Array(repeating: StreamsTasks(), count: members.count)
         counts = Array(repeating: 0, count: members.count)
-        var known: [String: Int] = [:]
+        var known: [Identifier: Int] = [:]
         for (index, member) in members.enumerated() {
             let process = known[member.processID] ?? processes.count
             if process == processes.count {
@@ -63,8 +65,8 @@ struct StickyTaskAssignment {
     ///   - standbyCount: copies of the state of each task that has one, as far as there are processes.
     ///   - tags: by which the copies are spread.
     consuming func result(
-        _ parts: [TopologyPlan.Part], standbyCount: Int = 0, tags: [String] = []
-    ) -> [String: StreamsTasks] {
+        _ parts: [TopologyPlan.Part], standbyCount: Int = 0, tags: [Identifier] = []
+    ) -> [Identifier: StreamsTasks] {
         guard !members.isEmpty else { return [:] }
         let stateful = Self.tasks(of: parts.filter(\.isStateful))
         let stateless = Self.tasks(of: parts.filter { !$0.isStateful })
@@ -148,7 +150,7 @@ struct StickyTaskAssignment {
 
     // MARK: Standbys
 
-    private mutating func placeStandbys(_ tasks: [TaskID], _ copyCount: Int, _ tags: [String]) {
+    private mutating func placeStandbys(_ tasks: [TaskID], _ copyCount: Int, _ tags: [Identifier]) {
         var quota = Quota(
             counts.reduce(0, +) + tasks.count * copyCount, among: counts)
         for task in tasks {
@@ -169,7 +171,7 @@ struct StickyTaskAssignment {
     }
 
     /// The processes that do not have a task; with tags those of them that are most unlike the ones that have it.
-    private func freePlaces(for task: TaskID, _ tags: [String]) -> [Int] {
+    private func freePlaces(for task: TaskID, _ tags: [Identifier]) -> [Int] {
         let taken = places[task] ?? []
         let free = processes.indices.filter { !taken.contains($0) }
         guard !tags.isEmpty else { return free }

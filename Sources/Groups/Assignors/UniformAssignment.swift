@@ -17,7 +17,7 @@ struct UniformAssignment {
     /// Indices of the members that subscribe to each topic.
     private var takers: [TopicID: [Int]] = [:]
     /// Racks of the members that subscribe to each topic.
-    private var racks: [TopicID: Set<String>] = [:]
+    private var racks: [TopicID: Set<Identifier>] = [:]
     private let isAlike: Bool
 
     init(_ members: [AssignableMember], _ topics: [AssignableTopic]) {
@@ -34,11 +34,11 @@ struct UniformAssignment {
     }
 
     /// What each member is to have.
-    consuming func result() -> [String: PartitionSet] {
+    consuming func result() -> [Identifier: PartitionSet] {
         guard !members.isEmpty else { return [:] }
         fill(keep())
         if !isAlike { level() }
-        var result: [String: PartitionSet] = [:]
+        var result: [Identifier: PartitionSet] = [:]
         for (index, member) in members.enumerated() { result[member.id] = owned[index] }
         return result
     }

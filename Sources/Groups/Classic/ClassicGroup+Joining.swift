@@ -58,7 +58,7 @@ extension ClassicGroup {
 
     /// A new member comes in, and the others are to join again.
     private mutating func admit(
-        _ memberID: String, _ request: JoinRequest, _ ticket: Ticket, _ turn: inout Turn
+        _ memberID: Identifier, _ request: JoinRequest, _ ticket: Ticket, _ turn: inout Turn
     ) {
         if members.isEmpty { protocolType = request.protocolType }
         var member = ClassicMember(
@@ -138,7 +138,7 @@ extension ClassicGroup {
 
     /// A static member has begun anew: it gets another id and keeps its place (KIP-345).
     private mutating func replace(
-        _ known: String, by fresh: String, _ request: JoinRequest, _ ticket: Ticket,
+        _ known: Identifier, by fresh: Identifier, _ request: JoinRequest, _ ticket: Ticket,
         _ turn: inout Turn
     ) {
         guard let before = members[known] else {

@@ -11,7 +11,7 @@ extension ClassicGroup {
     }
 
     /// A member's session may be over.
-    mutating func sessionTimedOut(_ memberID: String, at due: Instant, _ turn: inout Turn) {
+    mutating func sessionTimedOut(_ memberID: Identifier, at due: Instant, _ turn: inout Turn) {
         guard let member = members[memberID], member.queuedAt == due else { return }
         members[memberID]?.queuedAt = .distantFuture
         guard member.deadline <= turn.now else {
@@ -28,7 +28,7 @@ extension ClassicGroup {
     }
 
     /// Somebody was given a member id and has not come back with it.
-    mutating func pendingTimedOut(_ memberID: String, _ turn: inout Turn) {
+    mutating func pendingTimedOut(_ memberID: Identifier, _ turn: inout Turn) {
         guard let due = pendingJoins[memberID], due <= turn.now else { return }
         pendingJoins[memberID] = nil
         if phase.isPreparing { rebalance(because: .sessionExpired, memberID, &turn) }
@@ -38,7 +38,7 @@ extension ClassicGroup {
     /// Members leave, or are removed by hand. Returns a code for each.
     mutating func leave(_ leaving: [LeaveRequest], _ turn: inout Turn) -> [ErrorCode] {
         defer { assertInvariants() }
-        var gone: (id: String, reason: String?)?
+        var gone: (id: Identifier, reason: String?)?
         var codes: [ErrorCode] = []
         for request in leaving {
             if request.memberID.isEmpty {
@@ -67,7 +67,7 @@ extension ClassicGroup {
     }
 
     private mutating func afterRemoval(
-        _ cause: Rebalance.Cause, _ memberID: String, _ turn: inout Turn
+        _ cause: Rebalance.Cause, _ memberID: Identifier, _ turn: inout Turn
     ) {
         guard phase != .empty else { return }
         rebalance(because: cause, memberID, &turn)

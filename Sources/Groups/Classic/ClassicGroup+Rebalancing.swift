@@ -12,7 +12,7 @@ extension ClassicGroup {
     /// Something happened that the members must meet for; in a join phase that goes on it may be the last
     /// thing that was waited for.
     mutating func rebalance(
-        because cause: Rebalance.Cause, _ memberID: String, _ turn: inout Turn
+        because cause: Rebalance.Cause, _ memberID: Identifier, _ turn: inout Turn
     ) {
         switch phase {
         case .empty, .completing, .stable: prepare(because: cause, memberID, &turn)
@@ -25,7 +25,7 @@ extension ClassicGroup {
     }
 
     private mutating func prepare(
-        because cause: Rebalance.Cause, _ memberID: String, _ turn: inout Turn
+        because cause: Rebalance.Cause, _ memberID: Identifier, _ turn: inout Turn
     ) {
         let wasEmpty = phase == .empty
         if phase == .completing { dropAssignment(telling: .rebalanceInProgress, &turn) }
@@ -154,7 +154,7 @@ extension ClassicGroup {
             if let member = members[memberID] { answer(member, .rebalanceInProgress, &turn) }
             members[memberID]?.wait = .sync(ticket)
             guard memberID == leader else { return }
-            var assignments: [String: SharedBytes] = [:]
+            var assignments: [Identifier: SharedBytes] = [:]
             for (member, bytes) in request.assignments { assignments[member] = bytes }
             for member in members.keys {
                 members[member]?.assignment = assignments[member] ?? .empty
@@ -182,12 +182,12 @@ extension ClassicGroup {
         turn.reply(ticket, .synced(reply))
     }
 
-    private mutating func synced(_ memberID: String) {
+    private mutating func synced(_ memberID: Identifier) {
         pendingSyncs.remove(memberID)
         if pendingSyncs.isEmpty { syncDeadline = nil }
     }
 
-    private func assignment(of memberID: String) -> SyncReply {
+    private func assignment(of memberID: Identifier) -> SyncReply {
         var reply = SyncReply()
         reply.protocolType = protocolType
         reply.protocolName = protocolName

@@ -88,11 +88,11 @@ extension ClassicGroup {
 
     /// The topics that the members of a consumer group subscribe to; nil if any of them does not say it in a
     /// form that we read.
-    func topicsOfMembers() -> Set<String>? {
+    func topicsOfMembers() -> Set<Identifier>? {
         guard protocolType == Self.consumerType, let name = protocolName, !members.isEmpty else {
             return nil
         }
-        var topics: Set<String> = []
+        var topics: Set<Identifier> = []
         for member in members.values {
             guard let subscription = Self.subscription(in: member.metadata(for: name)) else {
                 return nil
@@ -103,7 +103,7 @@ extension ClassicGroup {
     }
 
     /// The protocol type of consumers.
-    static let consumerType = "consumer"
+    static let consumerType: Identifier = "consumer"
 
     /// What a consumer subscribes to; nil if it cannot be read.
     static func subscription(in metadata: SharedBytes) -> ConsumerProtocolSubscription? {

@@ -41,27 +41,27 @@ struct ClassicGroup: Sendable {
         var isPreparing: Bool { if case .preparing = self { true } else { false } }
     }
 
-    let id: String
+    let id: Identifier
     var phase = Phase.empty
     var generation: Int32 = 0
     /// `consumer`, or another use of groups (`connect`); nil for a group that only stores offsets.
-    var protocolType: String?
+    var protocolType: Identifier?
     /// What the members agreed on for this generation.
-    var protocolName: String?
-    var leader: String?
-    var members: [String: ClassicMember] = [:]
+    var protocolName: Identifier?
+    var leader: Identifier?
+    var members: [Identifier: ClassicMember] = [:]
     /// Member ids of static members (KIP-345).
-    var staticMembers: [String: String] = [:]
+    var staticMembers: [Identifier: Identifier] = [:]
     /// Ids that were given out and not joined with yet, with the end of their time (KIP-394).
-    var pendingJoins: [String: Instant] = [:]
+    var pendingJoins: [Identifier: Instant] = [:]
     /// Members of this generation that have not asked for their assignment yet.
-    var pendingSyncs: Set<String> = []
+    var pendingSyncs: Set<Identifier> = []
     /// How many members speak each protocol.
-    var support: [String: Int] = [:]
+    var support: [Identifier: Int] = [:]
     /// How many members wait for the join phase to end.
     var awaitingJoin = 0
     /// Topics of the members' subscriptions; nil if they cannot be known.
-    var subscribedTopics: Set<String>?
+    var subscribedTopics: Set<Identifier>?
     /// When the state last changed, as stored.
     var stateTime: Timestamp?
 
@@ -78,7 +78,7 @@ struct ClassicGroup: Sendable {
     /// The record says that the members must meet first: the group was a consumer group.
     var mustMeet = false
 
-    init(id: String) { self.id = id }
+    init(id: Identifier) { self.id = id }
 
     // MARK: Queries
 
@@ -91,21 +91,21 @@ struct ClassicGroup: Sendable {
     var rebalanceTime: Duration { members.values.map(\.rebalance).max() ?? .zero }
 
     /// Whether a member with these protocols could be in the group.
-    func supports(_ type: String, _ protocols: [ClassicProtocol]) -> Bool {
+    func supports(_ type: Identifier, _ protocols: [ClassicProtocol]) -> Bool {
         if phase == .empty { return !type.isEmpty && !protocols.isEmpty }
         return type == protocolType
             && protocols.contains { (support[$0.name] ?? 0) == members.count }
     }
 
     /// The protocols that all members speak.
-    private var candidates: Set<String> {
+    private var candidates: Set<Identifier> {
         Set(support.lazy.filter { $0.value == members.count }.map(\.key))
     }
 
     /// What most members like best among what all speak. At a tie what the member likes that came first.
-    func elected() -> String? {
+    func elected() -> Identifier? {
         let candidates = candidates
-        var votes: [(name: String, count: Int)] = []
+        var votes: [(name: Identifier, count: Int)] = []
         for member in membersInOrder {
             guard let vote = member.vote(among: candidates) else { continue }
             if let index = votes.firstIndex(where: { $0.name == vote }) {
@@ -114,7 +114,7 @@ struct ClassicGroup: Sendable {
                 votes.append((vote, 1))
             }
         }
-        var best: (name: String, count: Int)?
+        var best: (name: Identifier, count: Int)?
         for vote in votes where vote.count > (best?.count ?? 0) { best = vote }
         return best?.name
     }
@@ -135,7 +135,7 @@ struct ClassicGroup: Sendable {
     }
 
     /// Whether the group has room for a member, who may be one already.
-    func hasRoom(for memberID: String, limit: Int) -> Bool {
+    func hasRoom(for memberID: Identifier, limit: Int) -> Bool {
         switch phase {
         case .empty: true
         case .preparing: members[memberID]?.isAwaitingJoin == true || awaitingJoin < limit
@@ -157,7 +157,7 @@ struct ClassicGroup: Sendable {
 
     /// Takes a member out. Whatever it waits for is answered with UNKNOWN_MEMBER_ID.
     mutating func remove(
-        _ memberID: String, _ turn: inout Turn, telling error: ErrorCode = .unknownMemberId
+        _ memberID: Identifier, _ turn: inout Turn, telling error: ErrorCode = .unknownMemberId
     ) {
         guard let member = members.removeValue(forKey: memberID) else { return }
         count(member.protocols, by: -1)
@@ -196,12 +196,12 @@ struct ClassicGroup: Sendable {
     }
 
     /// A member was heard of: its session begins anew.
-    mutating func heard(from memberID: String, _ turn: inout Turn) {
+    mutating func heard(from memberID: Identifier, _ turn: inout Turn) {
         guard let session = members[memberID]?.session else { return }
         heard(from: memberID, lasting: session, &turn)
     }
 
-    mutating func heard(from memberID: String, lasting length: Duration, _ turn: inout Turn) {
+    mutating func heard(from memberID: Identifier, lasting length: Duration, _ turn: inout Turn) {
         if let due = members[memberID]?.heard(at: turn.now, lasting: length) {
             turn.wake(.session(group: id, member: memberID), at: due)
         }

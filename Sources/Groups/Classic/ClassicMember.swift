@@ -11,8 +11,8 @@ struct ClassicMember: Equatable, Sendable {
         case sync(Ticket)
     }
 
-    let id: String
-    let instanceID: String?
+    let id: Identifier
+    let instanceID: Identifier?
     let client: GroupClient
     /// Members are told and walked in the order in which they came.
     let number: UInt64
@@ -33,12 +33,12 @@ struct ClassicMember: Equatable, Sendable {
 
     var isAwaitingJoin: Bool { if case .join = wait { true } else { false } }
 
-    func metadata(for name: String) -> SharedBytes {
+    func metadata(for name: Identifier) -> SharedBytes {
         protocols.first { $0.name == name }?.metadata ?? .empty
     }
 
     /// Of `candidates`, the one that the member likes best.
-    func vote(among candidates: Set<String>) -> String? {
+    func vote(among candidates: Set<Identifier>) -> Identifier? {
         protocols.first { candidates.contains($0.name) }?.name
     }
 

@@ -26,7 +26,7 @@ extension ConsumerMember {
     }
 
     /// Whether the member has all that it is to have, and is who and where its heartbeat says.
-    func isSettled(at epoch: Int32, as client: GroupClient, _ instance: String?) -> Bool {
+    func isSettled(at epoch: Int32, as client: GroupClient, _ instance: Identifier?) -> Bool {
         state == .stable && self.epoch == epoch && classic == nil && self.client == client
             && (instance == nil || instance == instanceID)
     }
@@ -50,14 +50,14 @@ extension ConsumerMember {
 
 extension ConsumerGroup {
     /// Whether the group has room for a member, who may be one already.
-    func checkRoom(for memberID: String, limit: Int) throws(ConsumerFault) {
+    func checkRoom(for memberID: Identifier, limit: Int) throws(ConsumerFault) {
         guard members[memberID] == nil, members.count >= limit else { return }
         throw ConsumerFault(
             .groupMaxSizeReached, "The group has reached its maximum of \(limit) members.")
     }
 
     /// The member of a static instance, which must have the id that a request says.
-    func checkInstance(_ instance: String, is memberID: String) throws(ConsumerFault) {
+    func checkInstance(_ instance: Identifier, is memberID: Identifier) throws(ConsumerFault) {
         guard let known = staticMembers[instance] else {
             throw ConsumerFault(.unknownMemberId, "Instance id \(instance) is unknown.")
         }

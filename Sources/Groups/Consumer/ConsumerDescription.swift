@@ -1,16 +1,16 @@
 internal import Metadata
-internal import Model
+public import Model
 
 /// A consumer group as an admin client sees it.
 public struct ConsumerDescription: Equatable, Sendable {
     public struct Member: Equatable, Sendable {
-        public let id: String
-        public let instanceID: String?
-        public let rackID: String?
+        public let id: Identifier
+        public let instanceID: Identifier?
+        public let rackID: Identifier?
         public let epoch: Int32
         public let client: GroupClient
-        public let topics: [String]
-        public let pattern: String?
+        public let topics: [Identifier]
+        public let pattern: Identifier?
         public let assigned: PartitionSet
         public let target: PartitionSet
         public let isClassic: Bool

@@ -81,7 +81,7 @@ struct ConsumerDraft {
     }
 
     /// A static member has come back, under another id perhaps: it has what it had.
-    mutating func handOver(_ old: ConsumerMember, to id: String) {
+    mutating func handOver(_ old: ConsumerMember, to id: Identifier) {
         let target = group.target[old.id] ?? PartitionSet()
         if old.id != id { add(ConsumerRecords.removal(group.id, old.id)) }
         var member = ConsumerMember(id: id)
@@ -128,11 +128,11 @@ extension ConsumerGroup {
     /// The topics subscribed to that exist, by name.
     func assignableTopics(in image: MetadataImage) -> [AssignableTopic] {
         // Mostly nobody tells a rack, and nothing is gathered for thousands of partitions.
-        var rackOf: [BrokerID: String] = [:]
+        var rackOf: [BrokerID: Identifier] = [:]
         image.brokers.forEach { id, broker in rackOf[id] = broker.rack }
         return subscribedTopics.compactMap { name in
             guard let topic = image.topic(named: name) else { return nil }
-            var racks: [Set<String>] = []
+            var racks: [Set<Identifier>] = []
             if !rackOf.isEmpty {
                 topic.forEachPartition { _, partition in
                     racks.append(Set(partition.replicas.compactMap { rackOf[$0] }))
@@ -152,7 +152,7 @@ extension ConsumerGroup {
             hash = (hash ^ 0xff) &* 0x100_0000_01b3
         }
         for topic in assignableTopics(in: image) {
-            mix(topic.name)
+            mix(topic.name.text)
             mix(topic.id.description)
             mix(String(topic.partitionCount))
             for racks in topic.racks { mix(racks.sorted().joined(separator: ",")) }

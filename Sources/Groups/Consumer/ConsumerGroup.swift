@@ -4,7 +4,7 @@ internal import Model
 
 /// A pattern and the topics that it stood for when it was last looked at.
 struct ResolvedPattern: Equatable, Sendable {
-    let topics: Set<String>
+    let topics: Set<Identifier>
     /// The offset of the metadata that it was matched with.
     let version: Int64
     let timestamp: Timestamp
@@ -26,25 +26,25 @@ struct ResolvedPattern: Equatable, Sendable {
 ///
 /// A copy costs the same whatever the group's size: each decision is made on one (see `ConsumerDraft`).
 struct ConsumerGroup: Sendable {
-    let id: String
+    let id: Identifier
     var epoch: Int32 = 0
     /// What the topics looked like at this epoch.
     var metadataHash: Int64 = 0
-    var members = PersistentMap<String, ConsumerMember>()
-    var staticMembers = PersistentMap<String, String>()
+    var members = PersistentMap<Identifier, ConsumerMember>()
+    var staticMembers = PersistentMap<Identifier, Identifier>()
     var targetEpoch: Int32 = 0
     /// When the target was made.
     var targetTime: Timestamp?
-    var target = PersistentMap<String, PartitionSet>()
-    var patterns: [String: ResolvedPattern] = [:]
+    var target = PersistentMap<Identifier, PartitionSet>()
+    var patterns: [Identifier: ResolvedPattern] = [:]
     /// Who has each partition, or has not given it up yet.
-    private(set) var owners = PersistentMap<PartitionKey, String>()
+    private(set) var owners = PersistentMap<PartitionKey, Identifier>()
     /// Topics of all subscriptions, with the number of members that name them.
-    private(set) var subscribers: [String: Int] = [:]
+    private(set) var subscribers: [Identifier: Int] = [:]
     /// Members that speak the classic protocol.
     private(set) var classicCount = 0
 
-    init(id: String) { self.id = id }
+    init(id: Identifier) { self.id = id }
 
     // MARK: Queries
 
@@ -74,7 +74,7 @@ struct ConsumerGroup: Sendable {
         } ?? false
     }
 
-    func owner(of key: PartitionKey) -> String? { owners[key] }
+    func owner(of key: PartitionKey) -> Identifier? { owners[key] }
 
     /// Whether any member subscribes to a pattern.
     var hasPatterns: Bool {
@@ -82,7 +82,7 @@ struct ConsumerGroup: Sendable {
     }
 
     /// The topics that a member subscribes to, its pattern included. Sorted.
-    func topics(of member: ConsumerMember) -> [String] {
+    func topics(of member: ConsumerMember) -> [Identifier] {
         guard let pattern = member.pattern, let resolved = patterns[pattern] else {
             return member.topics
         }
@@ -90,7 +90,7 @@ struct ConsumerGroup: Sendable {
     }
 
     /// The topics that any member subscribes to. Sorted.
-    var subscribedTopics: [String] {
+    var subscribedTopics: [Identifier] {
         var topics = Set(subscribers.keys)
         for (_, member) in members {
             if let pattern = member.pattern, let resolved = patterns[pattern] {
@@ -100,7 +100,7 @@ struct ConsumerGroup: Sendable {
         return topics.sorted()
     }
 
-    func isSubscribed(to topic: String) -> Bool {
+    func isSubscribed(to topic: Identifier) -> Bool {
         if subscribers[topic] != nil { return true }
         return members.contains { _, member in
             member.pattern.flatMap { patterns[$0] }?.topics.contains(topic) == true
@@ -110,7 +110,7 @@ struct ConsumerGroup: Sendable {
     // MARK: Replay
 
     /// Creates or changes what a member says of itself.
-    mutating func replayMember(_ memberID: String, _ value: ConsumerGroupMemberMetadataValue?) {
+    mutating func replayMember(_ memberID: Identifier, _ value: ConsumerGroupMemberMetadataValue?) {
         let before = members[memberID]
         if before?.classic != nil { classicCount -= 1 }
         for topic in before?.topics ?? [] {
@@ -146,7 +146,7 @@ struct ConsumerGroup: Sendable {
 
     /// What a member has, and how far it is.
     mutating func replayCurrent(
-        _ memberID: String, _ value: ConsumerGroupCurrentMemberAssignmentValue?
+        _ memberID: Identifier, _ value: ConsumerGroupCurrentMemberAssignmentValue?
     ) {
         // Compaction may have left what it has before what it says of itself.
         guard var member = members[memberID] ?? value.map({ _ in ConsumerMember(id: memberID) })
@@ -163,7 +163,7 @@ struct ConsumerGroup: Sendable {
     }
 
     private mutating func release(
-        _ assigned: PartitionSet, _ revoking: PartitionSet, of memberID: String
+        _ assigned: PartitionSet, _ revoking: PartitionSet, of memberID: Identifier
     ) {
         for key in assigned.keys + revoking.keys where owners[key] == memberID {
             owners[key] = nil

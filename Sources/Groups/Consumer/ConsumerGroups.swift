@@ -4,35 +4,35 @@ internal import Model
 
 /// The consumer groups of a shard, as their records say.
 struct ConsumerGroups: Sendable {
-    var groups: [String: ConsumerGroup] = [:]
+    var groups: [Identifier: ConsumerGroup] = [:]
     var sessions = ConsumerSessions()
     private var open = OpenRebalances()
     /// Groups whose patterns are being matched; true where they must be matched once more afterwards.
-    private var resolving: [String: Bool] = [:]
+    private var resolving: [Identifier: Bool] = [:]
     var making = TargetsUnderway()
     /// Groups whose topics look different from what their target was made for.
-    private var stale: Set<String> = []
+    private var stale: Set<Identifier> = []
 
     var count: Int { groups.count }
-    var ids: [String] { groups.keys.sorted() }
+    var ids: [Identifier] { groups.keys.sorted() }
 
-    func has(_ group: String) -> Bool { groups[group] != nil }
-    func isEmpty(_ group: String) -> Bool { groups[group]?.members.isEmpty ?? true }
+    func has(_ group: Identifier) -> Bool { groups[group] != nil }
+    func isEmpty(_ group: Identifier) -> Bool { groups[group]?.members.isEmpty ?? true }
 
-    func isSubscribed(_ group: String, to topic: String) -> Bool {
+    func isSubscribed(_ group: Identifier, to topic: Identifier) -> Bool {
         groups[group]?.isSubscribed(to: topic) ?? false
     }
 
     /// A rebalance begins, or one that goes on has lost a member.
     mutating func opened(
-        _ group: String, _ cause: Rebalance.Cause, _ member: String, _ turn: Turn
+        _ group: Identifier, _ cause: Rebalance.Cause, _ member: Identifier, _ turn: Turn
     ) {
         open.opened(group, cause, member, turn)
     }
 
     /// A rebalance ends when every member has what it is to have; `last` is who got there last.
     mutating func closed(
-        _ group: ConsumerGroup, _ last: String, _ turn: Turn
+        _ group: ConsumerGroup, _ last: Identifier, _ turn: Turn
     ) -> Rebalance? {
         guard open.isOpen(group.id), ["Stable", "Empty"].contains(group.state) else { return nil }
         return open.closed(
@@ -40,23 +40,23 @@ struct ConsumerGroups: Sendable {
     }
 
     /// The group's partitions must be shared out anew, since its topics have changed.
-    mutating func refresh(_ group: String) { stale.insert(group) }
+    mutating func refresh(_ group: Identifier) { stale.insert(group) }
 
     /// The group's patterns are to be matched. False if that goes on already: it is done once more then.
-    mutating func beginResolving(_ group: String) -> Bool {
+    mutating func beginResolving(_ group: Identifier) -> Bool {
         let goesOn = resolving[group] != nil
         resolving[group] = goesOn
         return !goesOn
     }
 
     /// The group's patterns were matched. True if they must be matched once more.
-    mutating func endResolving(_ group: String) -> Bool {
+    mutating func endResolving(_ group: Identifier) -> Bool {
         resolving.removeValue(forKey: group) ?? false
     }
 
     /// Work on the target of a group begins, if it needs one and none is being made.
     mutating func beginTarget(
-        of id: String, _ image: MetadataImage, _ settings: GroupSettings
+        of id: Identifier, _ image: MetadataImage, _ settings: GroupSettings
     ) -> TargetTask? {
         guard let group = groups[id], group.epoch > group.targetEpoch,
             let number = making.begin(id)
@@ -64,7 +64,7 @@ struct ConsumerGroups: Sendable {
         return TargetTask(group, image, settings, number: number)
     }
 
-    func mustRefresh(_ group: String) -> Bool { stale.contains(group) }
+    func mustRefresh(_ group: Identifier) -> Bool { stale.contains(group) }
 
     /// Whether a heartbeat brings no news to a group that has none for its member, and nothing to do.
     mutating func isQuiet(_ request: ConsumerHeartbeat) -> Bool {
@@ -110,7 +110,7 @@ struct ConsumerGroups: Sendable {
     }
 
     /// Whether a member that says which epoch it has may read offsets; nil if so, or if this is no consumer group.
-    func fault(ofFetch claim: MemberClaim, in id: String) -> ErrorCode? {
+    func fault(ofFetch claim: MemberClaim, in id: Identifier) -> ErrorCode? {
         guard let group = groups[id] else { return nil }
         guard let member = group.members[claim.memberID] else { return .unknownMemberId }
         if member.epoch == claim.generation { return nil }
@@ -137,12 +137,12 @@ struct ConsumerGroups: Sendable {
         groups[id]?.replay(record)
     }
 
-    private mutating func make(_ group: String) {
+    private mutating func make(_ group: Identifier) {
         if groups[group] == nil { groups[group] = ConsumerGroup(id: group) }
     }
 
     /// The records that end a group, members first.
-    func tombstones(of id: String) -> [GroupRecord] {
+    func tombstones(of id: Identifier) -> [GroupRecord] {
         guard let group = groups[id] else { return [] }
         var records: [GroupRecord] = []
         for member in group.membersInOrder {

@@ -1,25 +1,25 @@
-internal import Model
+public import Model
 
 /// A heartbeat of a member of a consumer group: it joins, stays, tells what it has, or leaves.
 public struct ConsumerHeartbeat: Equatable, Sendable {
-    public let groupID: String
-    public var memberID = ""
+    public let groupID: Identifier
+    public var memberID: Identifier = ""
     public var epoch: Int32 = 0
-    public var instanceID: String?
-    public var rackID: String?
+    public var instanceID: Identifier?
+    public var rackID: Identifier?
     public var client = GroupClient(id: "", host: "")
     /// Nil where it has not changed, as in all that follow.
     public var rebalance: Duration?
-    public var topics: [String]?
+    public var topics: [Identifier]?
     /// Empty for none.
-    public var pattern: String?
+    public var pattern: Identifier?
     public var assignor: String?
     /// What the member has.
     public var owned: PartitionSet?
     /// Members make their ids themselves (KIP-1082).
     public var makesOwnID = true
 
-    public init(_ groupID: String) { self.groupID = groupID }
+    public init(_ groupID: Identifier) { self.groupID = groupID }
 
     var isJoining: Bool { epoch == 0 }
 

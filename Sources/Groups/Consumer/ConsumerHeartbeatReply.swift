@@ -4,7 +4,7 @@ public import Model
 public struct ConsumerHeartbeatReply: Equatable, Sendable {
     public var error = ErrorCode.none
     public var message: String?
-    public var memberID: String?
+    public var memberID: Identifier?
     public var epoch: Int32 = 0
     public var interval = Duration.zero
     /// What it is to have from now on; nil if that has not changed since it was last told.

@@ -18,15 +18,15 @@ struct ClassicSide: Equatable, Sendable {
 
 /// A member of a consumer group.
 struct ConsumerMember: Equatable, Sendable {
-    let id: String
-    var instanceID: String?
-    var rackID: String?
+    let id: Identifier
+    var instanceID: Identifier?
+    var rackID: Identifier?
     var client = GroupClient(id: "", host: "")
     /// How long it may take to give partitions up.
     var rebalance = Duration.seconds(300)
     /// Sorted.
-    var topics: [String] = []
-    var pattern: String?
+    var topics: [Identifier] = []
+    var pattern: Identifier?
     var assignor: String?
     /// Present if it speaks the classic protocol.
     var classic: ClassicSide?
@@ -46,7 +46,7 @@ struct ConsumerMember: Equatable, Sendable {
     /// The epoch with which a member leaves.
     static let leaveEpoch: Int32 = -1
 
-    init(id: String) { self.id = id }
+    init(id: Identifier) { self.id = id }
 
     var isAway: Bool { epoch == Self.awayEpoch }
 

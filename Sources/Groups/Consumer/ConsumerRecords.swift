@@ -3,13 +3,13 @@ internal import Model
 
 /// The records of a consumer group.
 enum ConsumerRecords {
-    static func group(_ id: String, epoch: Int32, hash: Int64) -> GroupRecord {
+    static func group(_ id: Identifier, epoch: Int32, hash: Int64) -> GroupRecord {
         .consumerGroup(
             ConsumerGroupMetadataKey(groupID: id),
             ConsumerGroupMetadataValue(epoch: epoch, metadataHash: hash))
     }
 
-    static func member(_ group: String, _ member: ConsumerMember) -> GroupRecord {
+    static func member(_ group: Identifier, _ member: ConsumerMember) -> GroupRecord {
         var value = ConsumerGroupMemberMetadataValue()
         value.instanceID = member.instanceID
         value.rackID = member.rackID
@@ -31,14 +31,14 @@ enum ConsumerRecords {
             ConsumerGroupMemberMetadataKey(groupID: group, memberID: member.id), value)
     }
 
-    static func target(_ group: String, epoch: Int32, at time: Timestamp) -> GroupRecord {
+    static func target(_ group: Identifier, epoch: Int32, at time: Timestamp) -> GroupRecord {
         .consumerTarget(
             ConsumerGroupTargetAssignmentMetadataKey(groupID: group),
             ConsumerGroupTargetAssignmentMetadataValue(
                 assignmentEpoch: epoch, assignmentTimestamp: time.rawValue))
     }
 
-    static func target(_ group: String, of member: String, _ set: PartitionSet?) -> GroupRecord {
+    static func target(_ group: Identifier, of member: Identifier, _ set: PartitionSet?) -> GroupRecord {
         let key = ConsumerGroupTargetAssignmentMemberKey(groupID: group, memberID: member)
         guard let set else { return .consumerTargetMember(key, nil) }
         let stored = set.inOrder.map {
@@ -49,7 +49,7 @@ enum ConsumerRecords {
             key, ConsumerGroupTargetAssignmentMemberValue(topicPartitions: stored))
     }
 
-    static func current(_ group: String, _ member: ConsumerMember) -> GroupRecord {
+    static func current(_ group: Identifier, _ member: ConsumerMember) -> GroupRecord {
         var value = ConsumerGroupCurrentMemberAssignmentValue()
         value.memberEpoch = member.epoch
         value.previousMemberEpoch = member.previousEpoch
@@ -75,7 +75,7 @@ enum ConsumerRecords {
     }
 
     static func pattern(
-        _ group: String, _ text: String, _ resolved: ResolvedPattern?
+        _ group: Identifier, _ text: Identifier, _ resolved: ResolvedPattern?
     ) -> GroupRecord {
         .consumerPattern(
             ConsumerGroupRegularExpressionKey(groupID: group, regularExpression: text),
@@ -87,7 +87,7 @@ enum ConsumerRecords {
     }
 
     /// The records that take a member out.
-    static func removal(_ group: String, _ member: String) -> [GroupRecord] {
+    static func removal(_ group: Identifier, _ member: Identifier) -> [GroupRecord] {
         [
             .consumerCurrent(.init(groupID: group, memberID: member), nil),
             .consumerTargetMember(.init(groupID: group, memberID: member), nil),

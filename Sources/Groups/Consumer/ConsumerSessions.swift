@@ -2,8 +2,8 @@ internal import Model
 
 /// A member of a consumer group, by name.
 struct ConsumerMemberKey: Hashable, Sendable {
-    let group: String
-    let member: String
+    let group: Identifier
+    let member: Identifier
 }
 
 /// What is known of members that is not stored: until when they may be silent, and until when they must have done

@@ -1,5 +1,5 @@
 internal import Metadata
-internal import Model
+public import Model
 
 /// A target to be made for a group as it stood: all that it takes, so that it can be made on any thread.
 public struct TargetTask: Sendable {
@@ -8,7 +8,7 @@ public struct TargetTask: Sendable {
         case tasks(StreamsGroup, TopologyPlan, StreamsChoices)
     }
 
-    public let group: String
+    public let group: Identifier
     /// Tells it from others of a group of that name.
     let number: UInt64
     private let work: Work
@@ -47,36 +47,36 @@ public enum GroupTarget: Equatable, Sendable {
 
 /// What the members of a group are to have at an epoch of it.
 public struct TargetShares<Share: Equatable & Sendable>: Equatable, Sendable {
-    let group: String
+    let group: Identifier
     let number: UInt64
     let epoch: Int32
-    private var shares: [String: Share] = [:]
+    private var shares: [Identifier: Share] = [:]
     /// Of static members, who may come back under another id before the target is taken.
-    private var staticShares: [String: Share] = [:]
+    private var staticShares: [Identifier: Share] = [:]
 
-    init(group: String, number: UInt64, epoch: Int32) {
+    init(group: Identifier, number: UInt64, epoch: Int32) {
         self.group = group
         self.number = number
         self.epoch = epoch
     }
 
-    mutating func give(_ share: Share, to member: String, _ instance: String?) {
+    mutating func give(_ share: Share, to member: Identifier, _ instance: Identifier?) {
         if let instance { staticShares[instance] = share } else { shares[member] = share }
     }
 
     /// What a member is to have; nil if it was not there when the target was begun.
-    func share(of member: String, _ instance: String?) -> Share? {
+    func share(of member: Identifier, _ instance: Identifier?) -> Share? {
         if let instance { staticShares[instance] } else { shares[member] }
     }
 }
 
 /// The targets that are being made, by group, each with its number.
 struct TargetsUnderway: Sendable {
-    private var making: [String: UInt64] = [:]
+    private var making: [Identifier: UInt64] = [:]
     private var next: UInt64 = 1
 
     /// A number for a target of a group; nil if one is being made.
-    mutating func begin(_ group: String) -> UInt64? {
+    mutating func begin(_ group: Identifier) -> UInt64? {
         guard making[group] == nil else { return nil }
         making[group] = next
         defer { next += 1 }
@@ -84,13 +84,13 @@ struct TargetsUnderway: Sendable {
     }
 
     /// Work on a target has ended. False if its group has ended before.
-    mutating func end(_ group: String, _ number: UInt64) -> Bool {
+    mutating func end(_ group: Identifier, _ number: UInt64) -> Bool {
         guard making[group] == number else { return false }
         making[group] = nil
         return true
     }
 
-    mutating func forget(_ group: String) { making[group] = nil }
+    mutating func forget(_ group: Identifier) { making[group] = nil }
 }
 
 extension ConsumerGroup {

@@ -4,9 +4,9 @@ internal import Model
 /// The committed offsets of all groups of a shard, and those of transactions that go on.
 struct OffsetTable: Sendable {
     typealias Partitions = [Int32: CommittedOffset]
-    typealias Topics = [String: Partitions]
+    typealias Topics = [Identifier: Partitions]
 
-    private var groups: [String: Topics] = [:]
+    private var groups: [Identifier: Topics] = [:]
     private var pending = PendingOffsets()
     /// Offsets of all groups that are committed.
     private(set) var count = 0
@@ -14,17 +14,17 @@ struct OffsetTable: Sendable {
     private var replayed: UInt64 = 0
 
     /// The groups that have offsets, committed or in a transaction, in the order of their names.
-    var groupIDs: [String] { Set(groups.keys).union(pending.groupIDs).sorted() }
+    var groupIDs: [Identifier] { Set(groups.keys).union(pending.groupIDs).sorted() }
 
     /// Whether a group has offsets, committed or in a transaction.
-    func has(_ group: String) -> Bool { groups[group] != nil || pending.has(group) }
+    func has(_ group: Identifier) -> Bool { groups[group] != nil || pending.has(group) }
 
-    func offset(of group: String, _ topic: String, _ partition: Int32) -> CommittedOffset? {
+    func offset(of group: Identifier, _ topic: Identifier, _ partition: Int32) -> CommittedOffset? {
         groups[group]?[topic]?[partition]
     }
 
     /// All of a group that are committed, in the order of topics and partitions.
-    func entries(of group: String) -> [(key: OffsetCommitKey, value: CommittedOffset)] {
+    func entries(of group: Identifier) -> [(key: OffsetCommitKey, value: CommittedOffset)] {
         (groups[group] ?? [:]).sorted { $0.key < $1.key }.flatMap { topic, partitions in
             partitions.sorted { $0.key < $1.key }.map { number, value in
                 (OffsetCommitKey(group: group, topic: topic, partition: number), value)
@@ -35,15 +35,15 @@ struct OffsetTable: Sendable {
     // MARK: Transactions
 
     /// Whether a transaction that goes on may change where a group stands.
-    func isPending(_ group: String, _ topic: String, _ partition: Int32) -> Bool {
+    func isPending(_ group: Identifier, _ topic: Identifier, _ partition: Int32) -> Bool {
         pending.has(group, TopicPartition(topic, partition))
     }
 
     /// Whether a transaction that goes on has offsets of a group.
-    func isPending(_ group: String) -> Bool { pending.has(group) }
+    func isPending(_ group: Identifier) -> Bool { pending.has(group) }
 
     /// The tombstones of what a group has, committed or in a transaction: of some topics, or of all (nil).
-    func tombstones(of group: String, topics: Set<String>? = nil) -> [GroupRecord] {
+    func tombstones(of group: Identifier, topics: Set<Identifier>? = nil) -> [GroupRecord] {
         var places = Set(pending.places(of: group))
         for (topic, partitions) in groups[group] ?? [:] {
             for partition in partitions.keys { places.insert(TopicPartition(topic, partition)) }
@@ -54,7 +54,7 @@ struct OffsetTable: Sendable {
     }
 
     /// A transaction is over. Returns the groups that it had offsets of, in the order of their names.
-    mutating func ended(_ producer: ProducerID, isCommit: Bool) -> [String] {
+    mutating func ended(_ producer: ProducerID, isCommit: Bool) -> [Identifier] {
         let taken = pending.take(producer)
         if isCommit {
             for entry in taken {
@@ -90,7 +90,7 @@ struct OffsetTable: Sendable {
     }
 
     private mutating func set(
-        _ offset: CommittedOffset, of group: String, _ place: TopicPartition
+        _ offset: CommittedOffset, of group: Identifier, _ place: TopicPartition
     ) {
         let before = groups[group, default: [:]][place.topic, default: [:]]
             .updateValue(offset, forKey: place.partition)

@@ -4,30 +4,30 @@ internal import Model
 /// committed.
 struct PendingOffsets: Sendable {
     struct Entry {
-        let group: String
+        let group: Identifier
         let place: TopicPartition
         let offset: CommittedOffset
     }
 
-    private var byProducer: [ProducerID: [String: [TopicPartition: CommittedOffset]]] = [:]
+    private var byProducer: [ProducerID: [Identifier: [TopicPartition: CommittedOffset]]] = [:]
     /// Whose transactions are about a place of a group.
-    private var producers: [String: [TopicPartition: Set<ProducerID>]] = [:]
+    private var producers: [Identifier: [TopicPartition: Set<ProducerID>]] = [:]
 
-    var groupIDs: [String] { Array(producers.keys) }
+    var groupIDs: [Identifier] { Array(producers.keys) }
 
-    func has(_ group: String) -> Bool { producers[group] != nil }
+    func has(_ group: Identifier) -> Bool { producers[group] != nil }
 
-    func has(_ group: String, _ place: TopicPartition) -> Bool {
+    func has(_ group: Identifier, _ place: TopicPartition) -> Bool {
         producers[group]?[place] != nil
     }
 
     /// Places that transactions are about, in no order.
-    func places(of group: String) -> [TopicPartition] {
+    func places(of group: Identifier) -> [TopicPartition] {
         producers[group].map { Array($0.keys) } ?? []
     }
 
     mutating func add(
-        _ offset: CommittedOffset, of group: String, _ place: TopicPartition,
+        _ offset: CommittedOffset, of group: Identifier, _ place: TopicPartition,
         by producer: ProducerID
     ) {
         byProducer[producer, default: [:]][group, default: [:]][place] = offset
@@ -35,7 +35,7 @@ struct PendingOffsets: Sendable {
     }
 
     /// A place is gone, whatever any transaction says of it.
-    mutating func forget(_ group: String, _ place: TopicPartition) {
+    mutating func forget(_ group: Identifier, _ place: TopicPartition) {
         guard let those = producers[group]?.removeValue(forKey: place) else { return }
         if producers[group]?.isEmpty == true { producers[group] = nil }
         for producer in those {

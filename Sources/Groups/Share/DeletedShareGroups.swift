@@ -16,17 +16,17 @@ struct DeletedShareGroups: Sendable {
     private static let continuedMax: Int32 = 1 << 23
 
     /// Last epochs by group id, 0 if unknown. When `recent` is full it replaces `older`.
-    private var recent: [String: Int32] = [:]
-    private var older: [String: Int32] = [:]
+    private var recent: [Identifier: Int32] = [:]
+    private var older: [Identifier: Int32] = [:]
 
     /// Records a deletion. `lastEpoch` is 0 if only the group's tombstone is left in the log.
-    mutating func add(_ id: String, lastEpoch: Int32) {
+    mutating func add(_ id: Identifier, lastEpoch: Int32) {
         if recent.count >= Self.rememberedMin { (older, recent) = (recent, [:]) }
         recent[id] = lastEpoch
     }
 
     /// The epoch of a new group before its first bump.
-    func epochBeforeFirst(of id: String, at time: Timestamp) -> Int32 {
+    func epochBeforeFirst(of id: Identifier, at time: Timestamp) -> Int32 {
         guard let last = recent[id] ?? older[id], last < Self.continuedMax else { return 0 }
         guard last <= 0 else { return last }
         // The clock yields a value that repeats only after 36 days.

@@ -1,13 +1,13 @@
-internal import Model
+public import Model
 
 /// A share group as an admin client sees it.
 public struct ShareDescription: Equatable, Sendable {
     public struct Member: Equatable, Sendable {
-        public let id: String
-        public let rackID: String?
+        public let id: Identifier
+        public let rackID: Identifier?
         public let epoch: Int32
         public let client: GroupClient
-        public let topics: [String]
+        public let topics: [Identifier]
         public let assigned: PartitionSet
     }
 

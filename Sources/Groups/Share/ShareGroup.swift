@@ -9,18 +9,18 @@ internal import Model
 ///
 /// A copy costs the same whatever the group's size: each decision is made on one (see `ShareDraft`).
 struct ShareGroup: Sendable {
-    let id: String
+    let id: Identifier
     var epoch: Int32 = 0
     /// What could be assigned at this epoch.
     var assignableHash: Int64 = 0
-    var members = PersistentMap<String, ShareMember>()
+    var members = PersistentMap<Identifier, ShareMember>()
     var targetEpoch: Int32 = 0
     /// When the target was made.
     var targetTime: Timestamp?
-    var target = PersistentMap<String, PartitionSet>()
+    var target = PersistentMap<Identifier, PartitionSet>()
     var states = ShareStates()
 
-    init(id: String) { self.id = id }
+    init(id: Identifier) { self.id = id }
 
     // MARK: Queries
 
@@ -31,7 +31,7 @@ struct ShareGroup: Sendable {
     var state: String { members.isEmpty ? "Empty" : "Stable" }
 
     /// The topics that any member subscribes to. Sorted.
-    var subscribedTopics: [String] { Set(members.values.flatMap(\.topics)).sorted() }
+    var subscribedTopics: [Identifier] { Set(members.values.flatMap(\.topics)).sorted() }
 
     /// Whether nobody has anything, so that nobody is disturbed.
     var isIdle: Bool { target.allSatisfy { $0.value.isEmpty } }
@@ -44,7 +44,7 @@ struct ShareGroup: Sendable {
     }
 
     /// Partitions that have no state yet.
-    func partitionsWithoutState(of topics: [String], in image: MetadataImage) -> PartitionSet {
+    func partitionsWithoutState(of topics: [Identifier], in image: MetadataImage) -> PartitionSet {
         var missing = PartitionSet()
         for topic in topics.compactMap({ image.topic(named: $0) }) {
             let known = states.initialized.byTopic[topic.id] ?? []

@@ -4,16 +4,16 @@ internal import Model
 
 /// The share groups of a shard, as their records say.
 struct ShareGroups: Sendable {
-    private(set) var groups: [String: ShareGroup] = [:]
+    private(set) var groups: [Identifier: ShareGroup] = [:]
     var sessions = ConsumerSessions()
     /// Groups that may need another target, which could not be written.
-    private var stale: Set<String> = []
+    private var stale: Set<Identifier> = []
     /// What share coordinators were asked to do and have not answered, by group.
-    private var underway: [String: [Errand]] = [:]
+    private var underway: [Identifier: [Errand]] = [:]
     private var nextTask: UInt64 = 0
     private var deleted = DeletedShareGroups()
     /// Rebalances that wait for their target. Not stored.
-    private var open: [String: OpenRebalance] = [:]
+    private var open: [Identifier: OpenRebalance] = [:]
 
     private struct Errand {
         let number: UInt64
@@ -24,13 +24,13 @@ struct ShareGroups: Sendable {
     }
 
     var count: Int { groups.count }
-    var ids: [String] { groups.keys.sorted() }
+    var ids: [Identifier] { groups.keys.sorted() }
 
-    func has(_ group: String) -> Bool { groups[group] != nil }
-    func isEmpty(_ group: String) -> Bool { groups[group]?.members.isEmpty ?? true }
+    func has(_ group: Identifier) -> Bool { groups[group] != nil }
+    func isEmpty(_ group: Identifier) -> Bool { groups[group]?.members.isEmpty ?? true }
 
     /// A new group. Its epochs start at 1, unless a deleted group had the same id (see `DeletedShareGroups`).
-    func begin(_ id: String, at time: Timestamp) -> ShareGroup {
+    func begin(_ id: Identifier, at time: Timestamp) -> ShareGroup {
         var group = ShareGroup(id: id)
         group.epoch = deleted.epochBeforeFirst(of: id, at: time)
         return group
@@ -39,7 +39,7 @@ struct ShareGroups: Sendable {
     var listing: [GroupListing] {
         groups.values.map {
             GroupListing(
-                id: $0.id, protocolType: GroupListing.shareType, state: $0.state,
+                id: $0.id, protocolType: Identifier(GroupListing.shareType), state: $0.state,
                 type: GroupListing.shareType)
         }
     }
@@ -52,13 +52,13 @@ struct ShareGroups: Sendable {
     // MARK: What goes on
 
     /// The group's partitions must be looked at again with the next heartbeat.
-    mutating func refresh(_ group: String) { stale.insert(group) }
+    mutating func refresh(_ group: Identifier) { stale.insert(group) }
 
-    func mustRefresh(_ group: String) -> Bool { stale.contains(group) }
+    func mustRefresh(_ group: Identifier) -> Bool { stale.contains(group) }
 
     /// The group is to be as `draft`: a rebalance begins with a new epoch, and ends with its target.
     mutating func rebalanced(
-        to draft: ShareGroup, _ cause: Rebalance.Cause, _ member: String, _ turn: Turn
+        to draft: ShareGroup, _ cause: Rebalance.Cause, _ member: Identifier, _ turn: Turn
     ) -> Rebalance? {
         if open[draft.id] == nil, draft.epoch != groups[draft.id]?.epoch {
             open[draft.id] = OpenRebalance(cause, member, turn)
@@ -91,7 +91,7 @@ struct ShareGroups: Sendable {
 
     /// Partitions whose states share coordinators are changing for a group. What they take too long to set up does not
     /// count: it is asked for again.
-    func beingChanged(for group: String, at now: Instant) -> PartitionSet {
+    func beingChanged(for group: Identifier, at now: Instant) -> PartitionSet {
         (underway[group] ?? []).reduce(PartitionSet()) {
             $1.deadline > now ? $0.union($1.partitions) : $0
         }
@@ -99,10 +99,10 @@ struct ShareGroups: Sendable {
 
     /// Whether share coordinators still have something to do for a group: in which order they would do more, nobody
     /// knows.
-    func isUnderway(_ group: String) -> Bool { underway[group] != nil }
+    func isUnderway(_ group: Identifier) -> Bool { underway[group] != nil }
 
     /// Whether something that was begun since `time` is being set up: it will be there soon.
-    func expectsStates(for group: String, since time: Instant) -> Bool {
+    func expectsStates(for group: Identifier, since time: Instant) -> Bool {
         underway[group]?.contains { $0.began >= time } ?? false
     }
 
@@ -128,7 +128,7 @@ struct ShareGroups: Sendable {
     }
 
     /// The records that end a group, members first.
-    func tombstones(of id: String) -> [GroupRecord] {
+    func tombstones(of id: Identifier) -> [GroupRecord] {
         guard let group = groups[id] else { return [] }
         let members = group.membersInOrder.flatMap { ShareRecords.removal(id, $0.id) }
         let rest: [ShareGroupRecord] = [

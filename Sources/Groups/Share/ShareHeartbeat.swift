@@ -1,20 +1,20 @@
-internal import Model
+public import Model
 
 /// A heartbeat of a member of a share group: it joins, stays, or leaves (KIP-932). It is answered as one of a consumer
 /// group.
 public struct ShareHeartbeat: Equatable, Sendable {
-    public let groupID: String
-    public var memberID = ""
+    public let groupID: Identifier
+    public var memberID: Identifier = ""
     public var epoch: Int32 = 0
     public var client = GroupClient(id: "", host: "")
     /// Nil where it has not changed, as in all that follow.
-    public var rackID: String?
-    public var topics: [String]?
+    public var rackID: Identifier?
+    public var topics: [Identifier]?
 
     /// The epoch with which a member leaves.
     static let leaveEpoch: Int32 = -1
 
-    public init(_ groupID: String) { self.groupID = groupID }
+    public init(_ groupID: Identifier) { self.groupID = groupID }
 
     var isJoining: Bool { epoch == 0 }
 

@@ -2,17 +2,17 @@ internal import Model
 
 /// A member of a share group.
 struct ShareMember: Equatable, Sendable {
-    let id: String
-    var rackID: String?
+    let id: Identifier
+    var rackID: Identifier?
     var client = GroupClient(id: "", host: "")
     /// Sorted.
-    var topics: [String] = []
+    var topics: [Identifier] = []
     var epoch: Int32 = 0
     /// Before `epoch`: the answer that told of that may have been lost.
     var previousEpoch: Int32 = 0
     var assigned = PartitionSet()
 
-    init(id: String) { self.id = id }
+    init(id: Identifier) { self.id = id }
 
     /// Takes over what a heartbeat says anew.
     mutating func update(_ request: ShareHeartbeat) {

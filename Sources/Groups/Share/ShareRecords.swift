@@ -3,13 +3,13 @@ internal import Model
 
 /// The records of a share group.
 enum ShareRecords {
-    static func group(_ id: String, epoch: Int32, hash: Int64) -> ShareGroupRecord {
+    static func group(_ id: Identifier, epoch: Int32, hash: Int64) -> ShareGroupRecord {
         .group(
             ShareGroupMetadataKey(groupID: id),
             ShareGroupMetadataValue(epoch: epoch, metadataHash: hash))
     }
 
-    static func member(_ group: String, _ member: ShareMember) -> ShareGroupRecord {
+    static func member(_ group: Identifier, _ member: ShareMember) -> ShareGroupRecord {
         var value = ShareGroupMemberMetadataValue()
         value.rackID = member.rackID
         value.clientID = member.client.id
@@ -18,7 +18,7 @@ enum ShareRecords {
         return .member(ShareGroupMemberMetadataKey(groupID: group, memberID: member.id), value)
     }
 
-    static func target(_ group: String, epoch: Int32, at time: Timestamp) -> ShareGroupRecord {
+    static func target(_ group: Identifier, epoch: Int32, at time: Timestamp) -> ShareGroupRecord {
         .target(
             ShareGroupTargetAssignmentMetadataKey(groupID: group),
             ShareGroupTargetAssignmentMetadataValue(
@@ -26,7 +26,7 @@ enum ShareRecords {
     }
 
     static func target(
-        _ group: String, of member: String, _ set: PartitionSet
+        _ group: Identifier, of member: Identifier, _ set: PartitionSet
     ) -> ShareGroupRecord {
         let stored = set.inOrder.map {
             ShareGroupTargetAssignmentMemberValue.TopicPartition(
@@ -37,7 +37,7 @@ enum ShareRecords {
             ShareGroupTargetAssignmentMemberValue(topicPartitions: stored))
     }
 
-    static func current(_ group: String, _ member: ShareMember) -> ShareGroupRecord {
+    static func current(_ group: Identifier, _ member: ShareMember) -> ShareGroupRecord {
         var value = ShareGroupCurrentMemberAssignmentValue()
         value.memberEpoch = member.epoch
         value.previousMemberEpoch = member.previousEpoch
@@ -50,12 +50,12 @@ enum ShareRecords {
             ShareGroupCurrentMemberAssignmentKey(groupID: group, memberID: member.id), value)
     }
 
-    static func states(_ group: String, _ states: ShareStates) -> ShareGroupRecord {
+    static func states(_ group: Identifier, _ states: ShareStates) -> ShareGroupRecord {
         .states(ShareGroupStatePartitionMetadataKey(groupID: group), states.stored)
     }
 
     /// The records that take a member out.
-    static func removal(_ group: String, _ member: String) -> [ShareGroupRecord] {
+    static func removal(_ group: Identifier, _ member: Identifier) -> [ShareGroupRecord] {
         [
             .current(.init(groupID: group, memberID: member), nil),
             .targetMember(.init(groupID: group, memberID: member), nil),

@@ -29,7 +29,7 @@ public struct ShareStateTask: Equatable, Sendable {
         case groupDeletion(Ticket)
     }
 
-    public let group: String
+    public let group: Identifier
     public let partitions: PartitionSet
     public let change: Change
     let purpose: Purpose

@@ -16,7 +16,7 @@ struct ShareStates: Equatable, Sendable {
     /// Topics that lose the states of all their partitions.
     private(set) var deleting: Set<TopicID> = []
     /// What the topics are called, for people who read the log.
-    private var names: [TopicID: String] = [:]
+    private var names: [TopicID: Identifier] = [:]
 
     init() {}
 
@@ -50,7 +50,7 @@ struct ShareStates: Equatable, Sendable {
         }
     }
 
-    private func name(of topic: TopicID) -> String { names[topic] ?? "<UNKNOWN>" }
+    private func name(of topic: TopicID) -> Identifier { names[topic] ?? "<UNKNOWN>" }
 
     /// Everything there is, or may be, a state of.
     var all: PartitionSet { initialized.union(initializing) }

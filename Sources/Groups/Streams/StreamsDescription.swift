@@ -1,19 +1,19 @@
 public import InternalRecords
 internal import Metadata
-internal import Model
+public import Model
 
 /// A streams group as an admin client sees it.
 public struct StreamsDescription: Equatable, Sendable {
     public struct Member: Equatable, Sendable {
-        public let id: String
-        public let instanceID: String?
-        public let rackID: String?
+        public let id: Identifier
+        public let instanceID: Identifier?
+        public let rackID: Identifier?
         public let epoch: Int32
         public let client: GroupClient
         public let topologyEpoch: Int32
-        public let processID: String
+        public let processID: Identifier
         public let endpoint: StreamsEndpoint?
-        public let tags: [(name: String, value: String)]
+        public let tags: [(name: Identifier, value: Identifier)]
         public let assigned: StreamsTasks
         public let target: StreamsTasks
 
@@ -82,7 +82,7 @@ extension StreamsGroup {
     private func inputs(
         of tasks: Set<TaskID>, _ image: MetadataImage
     ) -> [EndpointPartitions.Topic] {
-        var found: [String: Set<Int32>] = [:]
+        var found: [Identifier: Set<Int32>] = [:]
         for part in topology?.subtopologies ?? [] {
             let partitions = tasks.filter { $0.subtopology == part.subtopologyID }.map(\.partition)
             guard !partitions.isEmpty else { continue }

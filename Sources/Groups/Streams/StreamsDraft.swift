@@ -56,7 +56,7 @@ struct StreamsDraft {
     }
 
     /// A static member has come back, under another id perhaps: it has what it had.
-    mutating func handOver(_ old: StreamsMember, to id: String) {
+    mutating func handOver(_ old: StreamsMember, to id: Identifier) {
         let target = group.target[old.id] ?? StreamsTasks()
         if old.id != id {
             for record in StreamsRecords.removal(group.id, old.id) { add(record) }
@@ -70,7 +70,7 @@ struct StreamsDraft {
 
 extension StreamsMember {
     /// The same static member under another id.
-    fileprivate func successor(_ id: String) -> StreamsMember {
+    fileprivate func successor(_ id: Identifier) -> StreamsMember {
         var next = StreamsMember(id: id)
         next.instanceID = instanceID
         next.rackID = rackID
@@ -101,21 +101,21 @@ struct StreamsChoices: Equatable {
     /// Copies of the state of each task.
     let standbys: Int
     /// Names of the clients' tags by which the copies are spread.
-    let tags: [String]
+    let tags: [Identifier]
 
-    init(of group: String, _ image: MetadataImage, _ settings: StreamsGroupSettings) {
+    init(of group: Identifier, _ image: MetadataImage, _ settings: StreamsGroupSettings) {
         let resource = ConfigResource(.group, group)
         let own = image.config("streams.num.standby.replicas", of: resource).flatMap { Int($0) }
         standbys = max(min(own ?? settings.standbys, settings.standbysMax), 0)
         tags =
             image.config("streams.rack.aware.assignment.tags", of: resource)
-            .map { $0.split(separator: ",").map(String.init) } ?? settings.tags
+            .map { $0.split(separator: ",").map { Identifier(String($0)) } } ?? settings.tags
     }
 
     /// As a group stores them, so that it notices when they change.
-    var stored: [String: String] {
-        var all = ["num.standby.replicas": "\(standbys)"]
-        if !tags.isEmpty { all["rack.aware.assignment.tags"] = tags.joined(separator: ",") }
+    var stored: [Identifier: Identifier] {
+        var all: [Identifier: Identifier] = ["num.standby.replicas": "\(standbys)"]
+        if !tags.isEmpty { all["rack.aware.assignment.tags"] = Identifier(tags.joined(separator: ",")) }
         return all
     }
 }

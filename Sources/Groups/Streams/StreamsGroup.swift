@@ -22,32 +22,32 @@ internal import Model
 struct StreamsGroup: Sendable {
     /// Who has a task, or has not given it up yet.
     struct Holder: Equatable, Sendable {
-        let member: String
+        let member: Identifier
         let isActive: Bool
     }
 
-    let id: String
+    let id: Identifier
     var epoch: Int32 = 0
     /// What the topics looked like at this epoch.
     var metadataHash: Int64 = 0
     /// The topology whose topics were all there at this epoch; -1 for none.
     var validatedEpoch: Int32 = -1
     /// What the tasks were shared out by, as it is stored.
-    var choices: [String: String] = [:]
+    var choices: [Identifier: Identifier] = [:]
     private(set) var topology: StreamsGroupTopologyValue?
     /// The topics that the topology reads, and those that it keeps for itself.
-    private(set) var topics: Set<String> = []
-    var members = PersistentMap<String, StreamsMember>()
-    var staticMembers = PersistentMap<String, String>()
+    private(set) var topics: Set<Identifier> = []
+    var members = PersistentMap<Identifier, StreamsMember>()
+    var staticMembers = PersistentMap<Identifier, Identifier>()
     var targetEpoch: Int32 = 0
     /// When the target was made.
     var targetTime: Timestamp?
-    var target = PersistentMap<String, StreamsTasks>()
+    var target = PersistentMap<Identifier, StreamsTasks>()
     private(set) var holders = PersistentMap<TaskID, [Holder]>()
     /// Rises whenever something else is to be found at the members' endpoints. Not stored.
     var endpointEpoch: Int32 = 0
 
-    init(id: String) { self.id = id }
+    init(id: Identifier) { self.id = id }
 
     // MARK: Queries
 
@@ -83,7 +83,7 @@ struct StreamsGroup: Sendable {
     }
 
     /// The tasks that read a partition of a topic.
-    func tasks(reading topic: String, _ partition: Int32) -> [TaskID] {
+    func tasks(reading topic: Identifier, _ partition: Int32) -> [TaskID] {
         (topology?.subtopologies ?? []).filter { $0.reads(topic) }
             .map { TaskID($0.subtopologyID, partition) }
     }
@@ -111,7 +111,7 @@ struct StreamsGroup: Sendable {
     }
 
     private mutating func replayMember(
-        _ memberID: String, _ value: StreamsGroupMemberMetadataValue?
+        _ memberID: Identifier, _ value: StreamsGroupMemberMetadataValue?
     ) {
         let before = members[memberID]
         if let instance = before?.instanceID, staticMembers[instance] == memberID {
@@ -134,7 +134,7 @@ struct StreamsGroup: Sendable {
 
     /// What a member has, and how far it is.
     private mutating func replayCurrent(
-        _ memberID: String, _ value: StreamsGroupCurrentMemberAssignmentValue?
+        _ memberID: Identifier, _ value: StreamsGroupCurrentMemberAssignmentValue?
     ) {
         // Compaction may have left what it has before what it says of itself.
         guard var member = members[memberID] ?? value.map({ _ in StreamsMember(id: memberID) })
@@ -161,8 +161,8 @@ struct StreamsGroup: Sendable {
 
 extension StreamsGroupTopologyValue {
     /// All topics that it needs.
-    fileprivate var topics: Set<String> {
-        var names: Set<String> = []
+    fileprivate var topics: Set<Identifier> {
+        var names: Set<Identifier> = []
         for part in subtopologies {
             names.formUnion(part.sourceTopics)
             names.formUnion(part.repartitionSourceTopics.map(\.name))
@@ -174,9 +174,9 @@ extension StreamsGroupTopologyValue {
 
 extension StreamsGroupTopologyValue.Subtopology {
     /// The topics whose partitions make its tasks.
-    var inputs: [String] { sourceTopics + repartitionSourceTopics.map(\.name) }
+    var inputs: [Identifier] { sourceTopics + repartitionSourceTopics.map(\.name) }
 
-    fileprivate func reads(_ topic: String) -> Bool {
+    fileprivate func reads(_ topic: Identifier) -> Bool {
         sourceTopics.contains(topic) || repartitionSourceTopics.contains { $0.name == topic }
     }
 }

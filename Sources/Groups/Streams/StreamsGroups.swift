@@ -4,28 +4,28 @@ internal import Model
 
 /// The streams groups of a shard, as their records say.
 struct StreamsGroups: Sendable {
-    private(set) var groups: [String: StreamsGroup] = [:]
+    private(set) var groups: [Identifier: StreamsGroup] = [:]
     var sessions = ConsumerSessions()
     var open = OpenRebalances()
     var making = TargetsUnderway()
     /// What the topologies make of the topics that there are now.
-    private var plans: [String: (plan: TopologyPlan, made: Instant)] = [:]
+    private var plans: [Identifier: (plan: TopologyPlan, made: Instant)] = [:]
     /// Groups whose topics look different from what their epoch was made for.
-    private var stale: Set<String> = []
+    private var stale: Set<Identifier> = []
     /// Until when the first target of a group waits for more members.
-    private var delays: [String: Instant] = [:]
+    private var delays: [Identifier: Instant] = [:]
     /// Who has asked for the end of an application. Not stored, as whoever fails again asks again.
-    private(set) var shutdowns: [String: String] = [:]
+    private(set) var shutdowns: [Identifier: Identifier] = [:]
     /// The members of each group that have not sent a heartbeat since the partition was loaded. It only shrinks.
-    private var inheritedMembers: [String: Set<String>] = [:]
+    private var inheritedMembers: [Identifier: Set<Identifier>] = [:]
 
     var count: Int { groups.count }
-    var ids: [String] { groups.keys.sorted() }
+    var ids: [Identifier] { groups.keys.sorted() }
 
-    func has(_ group: String) -> Bool { groups[group] != nil }
-    func isEmpty(_ group: String) -> Bool { groups[group]?.members.isEmpty ?? true }
+    func has(_ group: Identifier) -> Bool { groups[group] != nil }
+    func isEmpty(_ group: Identifier) -> Bool { groups[group]?.members.isEmpty ?? true }
 
-    func isSubscribed(_ group: String, to topic: String) -> Bool {
+    func isSubscribed(_ group: Identifier, to topic: Identifier) -> Bool {
         guard let group = groups[group], !group.members.isEmpty else { return false }
         return group.topics.contains(topic)
     }
@@ -33,7 +33,7 @@ struct StreamsGroups: Sendable {
     var listing: [GroupListing] {
         groups.values.map {
             GroupListing(
-                id: $0.id, protocolType: GroupListing.streamsType, state: $0.state,
+                id: $0.id, protocolType: Identifier(GroupListing.streamsType), state: $0.state,
                 type: GroupListing.streamsType)
         }
     }
@@ -46,7 +46,7 @@ struct StreamsGroups: Sendable {
     // MARK: What goes on
 
     /// What the stored topology of a group makes of the topics that there are now; nil if it has none.
-    mutating func plan(of id: String, _ image: MetadataImage, at now: Instant) -> TopologyPlan? {
+    mutating func plan(of id: Identifier, _ image: MetadataImage, at now: Instant) -> TopologyPlan? {
         if let known = plans[id] { return known.plan }
         guard let topology = groups[id]?.topology else { return nil }
         let plan = TopologyPlan(topology, image)
@@ -55,13 +55,13 @@ struct StreamsGroups: Sendable {
     }
 
     /// Whether topics that a group lacks are missing since `time` at most: they will be there soon.
-    func expectsTopics(for group: String, since time: Instant) -> Bool {
+    func expectsTopics(for group: Identifier, since time: Instant) -> Bool {
         plans[group].map { !$0.plan.missing.isEmpty && $0.made >= time } ?? true
     }
 
     /// Work on the target of a group begins, if it needs one and none is being made.
     mutating func beginTarget(
-        of id: String, _ image: MetadataImage, _ settings: StreamsGroupSettings
+        of id: Identifier, _ image: MetadataImage, _ settings: StreamsGroupSettings
     ) -> TargetTask? {
         guard let group = groups[id], group.epoch > group.targetEpoch,
             let topology = group.topology, let number = making.begin(id)
@@ -72,32 +72,32 @@ struct StreamsGroups: Sendable {
     }
 
     /// Topics of a group have changed: what its topology makes of them is to be found out anew.
-    mutating func forgetPlan(of group: String) { plans[group] = nil }
+    mutating func forgetPlan(of group: Identifier) { plans[group] = nil }
 
     /// The group's tasks must be shared out anew, since its topics have changed.
-    mutating func refresh(_ group: String) { stale.insert(group) }
+    mutating func refresh(_ group: Identifier) { stale.insert(group) }
 
-    func mustRefresh(_ group: String) -> Bool { stale.contains(group) }
+    func mustRefresh(_ group: Identifier) -> Bool { stale.contains(group) }
 
     /// A group begins to wait for more members, unless it does so already. Returns whether it does.
-    mutating func delay(_ group: String, until deadline: Instant) -> Bool {
+    mutating func delay(_ group: Identifier, until deadline: Instant) -> Bool {
         guard delays[group] == nil else { return false }
         delays[group] = deadline
         return true
     }
 
     /// How long a group still waits for more members.
-    func delay(of group: String, at now: Instant) -> Duration {
+    func delay(of group: Identifier, at now: Instant) -> Duration {
         delays[group].map { max($0 - now, .zero) } ?? .zero
     }
 
     /// Forgets a wait that is over.
-    mutating func endDelay(of group: String, at now: Instant) {
+    mutating func endDelay(of group: Identifier, at now: Instant) {
         if let deadline = delays[group], deadline <= now { delays[group] = nil }
     }
 
     /// A member wants all to stop: those who are there, and those who join before the group is empty.
-    mutating func shutDown(_ group: String, by member: String) {
+    mutating func shutDown(_ group: Identifier, by member: Identifier) {
         if has(group), shutdowns[group] == nil { shutdowns[group] = member }
     }
 
@@ -110,7 +110,7 @@ struct StreamsGroups: Sendable {
 
     /// Handles the endpoint epoch in a member's heartbeat. The group's epoch moves past one that a previous coordinator
     /// issued, so that the two are never equal and the member receives the current endpoints.
-    mutating func endpointEpochReceived(_ epoch: Int32, from member: String, in group: String) {
+    mutating func endpointEpochReceived(_ epoch: Int32, from member: Identifier, in group: Identifier) {
         guard inheritedMembers[group]?.remove(member) != nil else { return }
         if inheritedMembers[group]?.isEmpty == true { inheritedMembers[group] = nil }
         guard let current = groups[group]?.endpointEpoch, epoch >= current, epoch < .max else {
@@ -140,7 +140,7 @@ struct StreamsGroups: Sendable {
     }
 
     /// Whether a member that says which epoch it has may read offsets; nil if so, or if this is no streams group.
-    func fault(ofFetch claim: MemberClaim, in id: String) -> ErrorCode? {
+    func fault(ofFetch claim: MemberClaim, in id: Identifier) -> ErrorCode? {
         guard let group = groups[id] else { return nil }
         guard let member = group.members[claim.memberID] else { return .unknownMemberId }
         return member.epoch == claim.generation ? nil : .staleMemberEpoch
@@ -172,7 +172,7 @@ struct StreamsGroups: Sendable {
     }
 
     /// The records that end a group, members first.
-    func tombstones(of id: String) -> [GroupRecord] {
+    func tombstones(of id: Identifier) -> [GroupRecord] {
         guard let group = groups[id] else { return [] }
         let members = group.membersInOrder.flatMap { StreamsRecords.removal(id, $0.id) }
         let rest: [StreamsGroupRecord] = [

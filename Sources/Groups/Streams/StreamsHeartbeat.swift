@@ -1,5 +1,5 @@
 public import InternalRecords
-internal import Model
+public import Model
 
 /// Where other members reach one for interactive queries (`application.server`).
 public struct StreamsEndpoint: Equatable, Sendable {
@@ -14,8 +14,8 @@ public struct StreamsEndpoint: Equatable, Sendable {
 
 /// A heartbeat of a member of a streams group: it joins, stays, tells what it has, or leaves (KIP-1071).
 public struct StreamsHeartbeat: Equatable, Sendable {
-    public let groupID: String
-    public var memberID = ""
+    public let groupID: Identifier
+    public var memberID: Identifier = ""
     public var epoch: Int32 = 0
     /// The last epoch of the endpoints that it was told.
     public var endpointEpoch: Int32 = -1
@@ -23,21 +23,21 @@ public struct StreamsHeartbeat: Equatable, Sendable {
     /// All its members ask to stop.
     public var wantsShutdown = false
     // Nil where it has not changed, as in all that follow.
-    public var instanceID: String?
-    public var rackID: String?
+    public var instanceID: Identifier?
+    public var rackID: Identifier?
     public var rebalance: Duration?
     /// Only told when joining.
     public var topology: StreamsGroupTopologyValue?
     /// The process that the member is a thread of.
-    public var processID: String?
+    public var processID: Identifier?
     public var endpoint: StreamsEndpoint?
-    public var tags: [String: String]?
+    public var tags: [Identifier: Identifier]?
     /// What the member has.
     public var owned: StreamsTasks?
     /// Some kinds of what it has are told, and others are not.
     public var isOwnedIncomplete = false
 
-    public init(_ groupID: String) { self.groupID = groupID }
+    public init(_ groupID: Identifier) { self.groupID = groupID }
 
     /// The epoch with which a member leaves.
     static let leaveEpoch: Int32 = -1
@@ -95,7 +95,7 @@ extension StreamsGroupTopologyValue {
                 "The topology has more than \(Self.sizeMax) parts and topics."
             )
         }
-        var ids: Set<String> = []
+        var ids: Set<Identifier> = []
         for part in subtopologies {
             if !part.sourceTopicRegex.isEmpty {
                 return ConsumerFault(

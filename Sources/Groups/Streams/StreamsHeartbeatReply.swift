@@ -1,4 +1,4 @@
-internal import Model
+public import Model
 
 /// Something that members of a streams group should know, and go on.
 public struct StreamsStatus: Error, Equatable, Sendable {
@@ -23,7 +23,7 @@ public struct StreamsStatus: Error, Equatable, Sendable {
 
 /// A topic that an application keeps for itself, as it is to be made.
 public struct StreamsTopic: Equatable, Sendable {
-    public let name: String
+    public let name: Identifier
     public let partitionCount: Int32
     /// -1 for the cluster's own.
     public let replicationFactor: Int16
@@ -38,7 +38,7 @@ public struct StreamsTopic: Equatable, Sendable {
 
 /// What is to be found at an endpoint: the partitions that a member's tasks read.
 public struct EndpointPartitions: Equatable, Sendable {
-    public typealias Topic = (name: String, partitions: [Int32])
+    public typealias Topic = (name: Identifier, partitions: [Int32])
 
     public let endpoint: StreamsEndpoint
     public let active: [Topic]
@@ -53,7 +53,7 @@ public struct EndpointPartitions: Equatable, Sendable {
 
 /// What a member of a streams group learns from a heartbeat.
 public struct StreamsHeartbeatReply: Equatable, Sendable {
-    public var memberID = ""
+    public var memberID: Identifier = ""
     public var epoch: Int32 = 0
     public var interval = Duration.zero
     /// How often members tell how far the state of their tasks is.

@@ -3,17 +3,17 @@ internal import Model
 
 /// A member of a streams group: a thread of a process.
 struct StreamsMember: Equatable, Sendable {
-    let id: String
-    var instanceID: String?
-    var rackID: String?
+    let id: Identifier
+    var instanceID: Identifier?
+    var rackID: Identifier?
     var client = GroupClient(id: "", host: "")
     /// How long it may take to give tasks up.
     var rebalance = Duration.seconds(300)
     /// The epoch of the topology that it runs.
     var topologyEpoch: Int32 = 0
-    var processID = ""
+    var processID: Identifier = ""
     var endpoint: StreamsEndpoint?
-    var tags: [String: String] = [:]
+    var tags: [Identifier: Identifier] = [:]
 
     /// The epoch of the target it has reached; -2 for a static member that is away.
     var epoch: Int32 = 0
@@ -25,7 +25,7 @@ struct StreamsMember: Equatable, Sendable {
     /// The epoch at which it was given each active task that it has or must give up (KIP-1251).
     var since: [TaskID: Int32] = [:]
 
-    init(id: String) { self.id = id }
+    init(id: Identifier) { self.id = id }
 
     var isAway: Bool { epoch == StreamsHeartbeat.awayEpoch }
 

@@ -14,7 +14,7 @@ enum StreamsRecords {
         return .group(StreamsGroupMetadataKey(groupID: group.id), value)
     }
 
-    static func member(_ group: String, _ member: StreamsMember) -> StreamsGroupRecord {
+    static func member(_ group: Identifier, _ member: StreamsMember) -> StreamsGroupRecord {
         var value = StreamsGroupMemberMetadataValue()
         value.instanceID = member.instanceID
         value.rackID = member.rackID
@@ -30,12 +30,12 @@ enum StreamsRecords {
     }
 
     static func topology(
-        _ group: String, _ topology: StreamsGroupTopologyValue
+        _ group: Identifier, _ topology: StreamsGroupTopologyValue
     ) -> StreamsGroupRecord {
         .topology(StreamsGroupTopologyKey(groupID: group), topology)
     }
 
-    static func target(_ group: String, epoch: Int32, at time: Timestamp) -> StreamsGroupRecord {
+    static func target(_ group: Identifier, epoch: Int32, at time: Timestamp) -> StreamsGroupRecord {
         .target(
             StreamsGroupTargetAssignmentMetadataKey(groupID: group),
             StreamsGroupTargetAssignmentMetadataValue(
@@ -43,7 +43,7 @@ enum StreamsRecords {
     }
 
     static func target(
-        _ group: String, of member: String, _ tasks: StreamsTasks
+        _ group: Identifier, of member: Identifier, _ tasks: StreamsTasks
     ) -> StreamsGroupRecord {
         typealias Value = StreamsGroupTargetAssignmentMemberValue
         func stored(_ tasks: Set<TaskID>) -> [Value.TaskIds] {
@@ -56,7 +56,7 @@ enum StreamsRecords {
                 warmupTasks: stored(tasks.warmup)))
     }
 
-    static func current(_ group: String, _ member: StreamsMember) -> StreamsGroupRecord {
+    static func current(_ group: Identifier, _ member: StreamsMember) -> StreamsGroupRecord {
         typealias Value = StreamsGroupCurrentMemberAssignmentValue
         func stored(_ tasks: Set<TaskID>, isActive: Bool = false) -> [Value.TaskIds] {
             tasks.inOrder.map { part in
@@ -83,7 +83,7 @@ enum StreamsRecords {
     }
 
     /// The records that take a member out.
-    static func removal(_ group: String, _ member: String) -> [StreamsGroupRecord] {
+    static func removal(_ group: Identifier, _ member: Identifier) -> [StreamsGroupRecord] {
         [
             .current(.init(groupID: group, memberID: member), nil),
             .targetMember(.init(groupID: group, memberID: member), nil),

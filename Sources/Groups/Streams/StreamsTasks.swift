@@ -1,11 +1,12 @@
 public import Metadata
+public import Model
 
 /// A task of a Kafka Streams application: one partition of a part of its topology.
 public struct TaskID: Hashable, Comparable, OrderedKey {
-    public let subtopology: String
+    public let subtopology: Identifier
     public let partition: Int32
 
-    public init(_ subtopology: String, _ partition: Int32) {
+    public init(_ subtopology: Identifier, _ partition: Int32) {
         self.subtopology = subtopology
         self.partition = partition
     }
@@ -70,12 +71,12 @@ public struct StreamsTasks: Equatable, Sendable {
 
 extension Set<TaskID> {
     /// The tasks of each part of the topology, both ascending: what is written and told.
-    public var inOrder: [(subtopology: String, partitions: [Int32])] {
+    public var inOrder: [(subtopology: Identifier, partitions: [Int32])] {
         Dictionary(grouping: self, by: \.subtopology).sorted { $0.key < $1.key }
             .map { ($0.key, $0.value.map(\.partition).sorted()) }
     }
 
-    public init(_ groups: some Sequence<(subtopology: String, partitions: [Int32])>) {
+    public init(_ groups: some Sequence<(subtopology: Identifier, partitions: [Int32])>) {
         self.init()
         for group in groups {
             for partition in group.partitions { insert(TaskID(group.subtopology, partition)) }

@@ -9,11 +9,11 @@ struct TopicSizes {
     private let parts: [Part]
     private let image: MetadataImage
     /// Topics whose number of partitions the application says itself.
-    private var fixed: Set<String> = []
+    private var fixed: Set<Identifier> = []
     /// Repartition topics whose number follows from others.
-    private var flexible: Set<String> = []
+    private var flexible: Set<Identifier> = []
     /// Partitions of the topics that the application keeps for itself, as far as that is known.
-    private(set) var decided: [String: Int32] = [:]
+    private(set) var decided: [Identifier: Int32] = [:]
 
     /// - Parameter parts: in the order of their ids.
     init(_ parts: [Part], _ image: MetadataImage) {
@@ -30,22 +30,22 @@ struct TopicSizes {
         flexible.subtract(fixed)
     }
 
-    private func size(of topic: String) -> Int32? {
+    private func size(of topic: Identifier) -> Int32? {
         if let size = decided[topic] { return size }
         guard !flexible.contains(topic) else { return nil }
         return image.topic(named: topic).map { Int32(clamping: $0.partitionCount) }
     }
 
     /// The partitions of the largest of `topics`, as far as they are known.
-    func largest(of topics: [String]) -> Int32? { topics.compactMap(size(of:)).max() }
+    func largest(of topics: [Identifier]) -> Int32? { topics.compactMap(size(of:)).max() }
 
     // MARK: Repartition topics
 
     /// Goes from the topics that are there to those that follow: a repartition topic is decided when all topics are
     /// that its writers read.
     mutating func decide() throws(StreamsStatus) {
-        var writers: [String: Int] = [:]
-        var readers: [String: [Int]] = [:]
+        var writers: [Identifier: Int] = [:]
+        var readers: [Identifier: [Int]] = [:]
         /// Topics that each part reads and that are not decided yet.
         var open = Array(repeating: 0, count: parts.count)
         for (index, part) in parts.enumerated() {
@@ -58,7 +58,7 @@ struct TopicSizes {
             }
         }
         var undecided = writers
-        var largestSoFar: [String: Int32] = [:]
+        var largestSoFar: [Identifier: Int32] = [:]
         var ready = parts.indices.filter { open[$0] == 0 }
         while let index = ready.popLast() {
             let size = largest(of: parts[index].inputs) ?? 0
@@ -99,7 +99,7 @@ struct TopicSizes {
         }
     }
 
-    private mutating func copartition(_ topics: [String]) throws(StreamsStatus) {
+    private mutating func copartition(_ topics: [Identifier]) throws(StreamsStatus) {
         let given = topics.filter { !flexible.contains($0) }
         let sizes = Set(given.compactMap(size(of:)))
         guard sizes.count <= 1 else {

@@ -11,7 +11,7 @@ internal import Model
 struct TopologyPlan: Equatable, Sendable {
     /// A part of the topology that shares state.
     struct Part: Equatable, Sendable {
-        let id: String
+        let id: Identifier
         let taskCount: Int32
         let isStateful: Bool
     }
@@ -23,7 +23,7 @@ struct TopologyPlan: Equatable, Sendable {
     /// In the order of their ids; empty if something is wrong.
     private(set) var parts: [Part] = []
     /// Partitions of the topics that the application keeps for itself.
-    private(set) var counts: [String: Int32] = [:]
+    private(set) var counts: [Identifier: Int32] = [:]
     /// In the order of their names.
     private(set) var missing: [StreamsTopic] = []
     /// Why no tasks can be given out; nil if they can.
@@ -66,7 +66,7 @@ struct TopologyPlan: Equatable, Sendable {
     private mutating func find(
         _ parts: [StreamsGroupTopologyValue.Subtopology], _ image: MetadataImage
     ) throws(StreamsStatus) {
-        var wanted: [String: StreamsTopic] = [:]
+        var wanted: [Identifier: StreamsTopic] = [:]
         for topic in parts.flatMap({ $0.repartitionSourceTopics + $0.changelogs }) {
             wanted[topic.name] = StreamsTopic(topic, partitionCount: counts[topic.name] ?? 0)
         }
@@ -108,7 +108,7 @@ struct TopologyPlan: Equatable, Sendable {
     }
 
     /// Up to three names, and how many more there are.
-    private static func summary(of names: Set<String>) -> String {
+    private static func summary(of names: Set<Identifier>) -> String {
         let shown = names.sorted().prefix(3).joined(separator: ", ")
         return names.count > 3 ? shown + " and \(names.count - 3) additional topics" : shown
     }

@@ -42,7 +42,7 @@ public enum LogDirectoryName: Hashable, Sendable {
             (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(first),
             let partition = Int32(digits)
         else { return nil }
-        return TopicPartition(String(name[..<dash]), partition)
+        return TopicPartition(Identifier(String(name[..<dash])), partition)
     }
 
     /// The name under which a deleted log waits: `<topic>-<n>.<32 hex digits>-delete`, the topic
@@ -71,6 +71,6 @@ public enum LogDirectoryName: Hashable, Sendable {
         let suffix = ".\(hex(uniqueID.high))\(hex(uniqueID.low))\(ending)"
         let number = "-\(partition.partition)"
         let room = lengthMax - suffix.utf8.count - number.utf8.count
-        return partition.topic.prefix(room) + number + suffix
+        return partition.topic.text.prefix(room) + number + suffix
     }
 }

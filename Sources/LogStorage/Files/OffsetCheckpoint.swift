@@ -34,7 +34,7 @@ public struct OffsetCheckpoint: Sendable {
             guard let partition = Int32(row[1]), partition >= 0,
                 let offset = Int64(row[2]), offset >= 0
             else { throw .corruptFile(path: file.path, reason: "a line whose numbers are none") }
-            offsets[TopicPartition(String(row[0]), partition)] = Offset(offset)
+            offsets[TopicPartition(Identifier(String(row[0])), partition)] = Offset(offset)
         }
         return (offsets, CheckpointText.isKafkas(bytes))
     }

@@ -130,7 +130,7 @@ public final class Checker {
     }
 
     /// Retention keeps so many bytes of each of the topic's partitions.
-    func keeps(_ bytes: Int, of topic: String) { partitions.retained[topic] = bytes }
+    func keeps(_ bytes: Int, of topic: Identifier) { partitions.retained[topic] = bytes }
 
     /// Somebody asks to delete records.
     func mayDelete(_ place: TopicPartition, upTo offset: Offset) {

@@ -44,7 +44,7 @@ extension PartitionRules {
     }
 
     /// Its coordinators say which records they have written anew.
-    private static let cutByCoordinators = "__share_group_state"
+    private static let cutByCoordinators: Identifier = "__share_group_state"
 
     /// A log has given up what it began with, further than any replica before it. Others may follow.
     func checkStart(_ facts: ReplicaFacts, _ life: Checker.Life, _ track: PartitionTrack) {

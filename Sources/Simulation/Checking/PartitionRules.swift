@@ -9,7 +9,7 @@ final class PartitionRules {
     private(set) var tracks: [PartitionKey: PartitionTrack] = [:]
     private var excused: Set<BrokerID> = []
     /// Bytes that retention keeps of a topic's partitions; of others it keeps all.
-    var retained: [String: Int] = [:]
+    var retained: [Identifier: Int] = [:]
     /// Up to where somebody may have asked to delete records.
     var deletions: [TopicPartition: Offset] = [:]
     /// Called when a log of a node was seen to be cut: a good moment for its power to fail.

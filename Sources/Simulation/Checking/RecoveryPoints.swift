@@ -38,7 +38,7 @@ final class RecoveryPoints {
             let fields = line.split { $0 == " " || $0 == "\t" }
             guard fields.count == 3, let number = Int32(fields[1]), let offset = Int64(fields[2])
             else { continue }
-            offsets[TopicPartition(String(fields[0]), number)] = Offset(offset)
+            offsets[TopicPartition(Identifier(String(fields[0])), number)] = Offset(offset)
         }
         return offsets
     }

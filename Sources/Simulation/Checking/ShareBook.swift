@@ -19,11 +19,11 @@ public final class ShareBook {
 
     /// What a member has asked of a leader, which heard it then.
     public struct Question: Hashable, Sendable {
-        let member: String
+        let member: Identifier
         let connection: UInt64
         let heardAt: Instant
 
-        public init(member: String, connection: UInt64, heardAt: Instant) {
+        public init(member: Identifier, connection: UInt64, heardAt: Instant) {
             self.member = member
             self.connection = connection
             self.heardAt = heardAt
@@ -149,7 +149,7 @@ public final class ShareBook {
 
     /// A leader has heard what a member says of records.
     public func said(
-        _ word: Word, of offsets: ClosedRange<Offset>, _ key: PartitionKey, by member: String
+        _ word: Word, of offsets: ClosedRange<Offset>, _ key: PartitionKey, by member: Identifier
     ) {
         change(offsets, key) { entry in
             if word.isLast { entry.isSpokenFor = true }
@@ -183,7 +183,7 @@ public final class ShareBook {
     }
 
     /// A leader has heard that a member begins anew, or goes.
-    public func sessionEnded(of member: String) { free { $0.member == member } }
+    public func sessionEnded(of member: Identifier) { free { $0.member == member } }
 
     public func connectionEnded(_ connection: UInt64) { free { $0.connection == connection } }
 

@@ -89,7 +89,7 @@ final class ShareTap {
 
     private static func parts(
         of request: ShareFetchRequest
-    ) -> (member: String, epoch: Int32, words: [Words]) {
+    ) -> (member: Identifier, epoch: Int32, words: [Words]) {
         var all: [Words] = []
         for topic in request.topics {
             for part in topic.partitions {
@@ -104,7 +104,7 @@ final class ShareTap {
 
     private static func parts(
         of request: ShareAcknowledgeRequest
-    ) -> (member: String, epoch: Int32, words: [Words]) {
+    ) -> (member: Identifier, epoch: Int32, words: [Words]) {
         var all: [Words] = []
         for topic in request.topics {
             for part in topic.partitions {

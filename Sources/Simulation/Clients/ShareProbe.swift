@@ -11,15 +11,15 @@ final class ShareProbe: @unchecked Sendable {
     static let answerMax = Duration.seconds(3)
 
     private let host: SimulatedClientHost
-    private let group: String
-    private let topic: String
+    private let group: Identifier
+    private let topic: Identifier
     private let partitions: [Int32]
     private let book: ShareBook
     private var driver: ClientDriver?
     private var coordinator: BrokerID?
 
     init(
-        on host: SimulatedClientHost, group: String, _ workload: Workload, book: ShareBook
+        on host: SimulatedClientHost, group: Identifier, _ workload: Workload, book: ShareBook
     ) {
         self.host = host
         self.group = group

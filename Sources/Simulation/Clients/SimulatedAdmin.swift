@@ -19,7 +19,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
     /// How often something was asked.
     private(set) var attemptCount = 0
     /// Topics that are made.
-    public private(set) var topics: Set<String> = []
+    public private(set) var topics: Set<Identifier> = []
 
     public init(on host: SimulatedClientHost, timeline: Timeline) {
         self.host = host
@@ -33,7 +33,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
 
     /// Makes a topic, by asking `node` if one is named.
     public func createTopic(
-        _ name: String, partitionCount: Int32, replicationFactor: Int16 = 3,
+        _ name: Identifier, partitionCount: Int32, replicationFactor: Int16 = 3,
         settings: [(name: String, value: String)] = [], through node: BrokerID? = nil,
         then: @escaping () -> Void = {}
     ) {
@@ -59,7 +59,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
         }
     }
 
-    public func deleteTopic(_ name: String, then: @escaping () -> Void = {}) {
+    public func deleteTopic(_ name: Identifier, then: @escaping () -> Void = {}) {
         var topic = DeleteTopicsRequest.DeleteTopicState()
         topic.name = name
         var request = DeleteTopicsRequest()
@@ -76,7 +76,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
     }
 
     /// Raises a topic's number of partitions.
-    public func raisePartitions(of name: String, to count: Int32) {
+    public func raisePartitions(of name: Identifier, to count: Int32) {
         var topic = CreatePartitionsRequest.CreatePartitionsTopic()
         topic.name = name
         topic.count = count
@@ -93,7 +93,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
 
     /// Sets one of a topic's settings, or of a group's.
     public func configure(
-        _ name: String, _ setting: String, _ value: String, isGroup: Bool = false
+        _ name: Identifier, _ setting: String, _ value: String, isGroup: Bool = false
     ) {
         var config = IncrementalAlterConfigsRequest.AlterableConfig()
         config.name = setting

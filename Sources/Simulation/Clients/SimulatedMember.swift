@@ -6,7 +6,7 @@ internal import Ports
 /// What a run of a group does with its members.
 protocol SimulatedGroupMember: AnyObject {
     /// Whose place it takes; nil once it has given that up.
-    var instanceID: String? { get }
+    var instanceID: Identifier? { get }
     func start()
     /// Gives everything up and leaves.
     func leave()
@@ -26,17 +26,17 @@ public final class SimulatedMember: SimulatedGroupMember, @unchecked Sendable {
     public let number: Int
     private let host: SimulatedClientHost
     private let configuration: ConsumerConfiguration
-    private let topic: String
+    private let topic: Identifier
     private let book: GroupBook
     private var driver: ClientDriver?
     /// Where each partition that it owns goes on.
     private var positions: [TopicPartition: Offset] = [:]
     private var isCommitting = false
     private var isWorking = false
-    private(set) var instanceID: String?
+    private(set) var instanceID: Identifier?
 
     init(
-        on host: SimulatedClientHost, number: Int, _ group: GroupConfiguration, topic: String,
+        on host: SimulatedClientHost, number: Int, _ group: GroupConfiguration, topic: Identifier,
         book: GroupBook
     ) {
         self.host = host

@@ -14,7 +14,7 @@ public final class SimulatedProducer: @unchecked Sendable {
     private let host: SimulatedClientHost
     private let configuration: ProducerConfiguration
     private let number: Int
-    private let topic: String
+    private let topic: Identifier
     private let partitionCount: Int32
     private let history: History
     private let padding: SharedBytes?

@@ -9,7 +9,7 @@ public final class SimulatedReader: @unchecked Sendable {
     private let host: SimulatedClientHost
     private let places: [TopicPartition]
     /// Where the reader is, empty for nowhere.
-    private let rack: String
+    private let rack: Identifier
     private let isolation: IsolationLevel
     private let timeline: Timeline
     private var driver: ClientDriver?
@@ -22,7 +22,7 @@ public final class SimulatedReader: @unchecked Sendable {
     private var positions: [TopicPartition: Offset] = [:]
 
     init(
-        on host: SimulatedClientHost, topic: String, partitionCount: Int32, rack: String = "",
+        on host: SimulatedClientHost, topic: Identifier, partitionCount: Int32, rack: Identifier = "",
         isolation: IsolationLevel = .readUncommitted, timeline: Timeline
     ) {
         self.host = host

@@ -14,7 +14,7 @@ public final class SimulatedShareMember: @unchecked Sendable {
     let number: Int
     private let host: SimulatedClientHost
     private let configuration: ShareConfiguration
-    private let topic: String
+    private let topic: Identifier
     private let lock: Duration
     private let timeline: Timeline
     private var random: PRNG
@@ -29,7 +29,7 @@ public final class SimulatedShareMember: @unchecked Sendable {
 
     /// - Parameter lock: how long records are lent.
     init(
-        on host: SimulatedClientHost, number: Int, group: String, topic: String, lock: Duration,
+        on host: SimulatedClientHost, number: Int, group: Identifier, topic: Identifier, lock: Duration,
         timeline: Timeline
     ) {
         self.host = host

@@ -15,10 +15,10 @@ final class SimulatedThread: SimulatedGroupMember, @unchecked Sendable {
     static let partCount = 2
 
     let number: Int
-    let instanceID: String? = nil
+    let instanceID: Identifier? = nil
     private let host: SimulatedClientHost
-    private let group: String
-    private let topic: String
+    private let group: Identifier
+    private let topic: Identifier
     private let book: GroupBook
     private var driver: ClientDriver?
     private var coordinator: BrokerID?
@@ -29,7 +29,7 @@ final class SimulatedThread: SimulatedGroupMember, @unchecked Sendable {
     private var isLeaving = false
 
     init(
-        on host: SimulatedClientHost, number: Int, group: String, topic: String, book: GroupBook
+        on host: SimulatedClientHost, number: Int, group: Identifier, topic: Identifier, book: GroupBook
     ) {
         self.host = host
         self.number = number
@@ -164,7 +164,7 @@ final class SimulatedThread: SimulatedGroupMember, @unchecked Sendable {
 extension ClientDriver {
     /// Asks where the coordinator of a group is; nil if nobody says so now.
     func findCoordinator(
-        of group: String, within patience: Duration, _ completion: @escaping (BrokerID?) -> Void
+        of group: Identifier, within patience: Duration, _ completion: @escaping (BrokerID?) -> Void
     ) {
         var request = FindCoordinatorRequest()
         request.keyType = 0

@@ -1,6 +1,6 @@
 internal import Bytes
 internal import Client
-internal import Model
+public import Model
 internal import Ports
 internal import Records
 internal import Wire
@@ -28,9 +28,9 @@ public final class SimulatedTransactor: @unchecked Sendable {
         func text(_ partition: Int32) -> String { "\(name)/\(partition)" }
     }
 
-    let id: String
+    let id: Identifier
     private let host: SimulatedClientHost
-    private let topic: String
+    private let topic: Identifier
     private let partitionCount: Int32
     private let book: TransactionBook
     private let timeline: Timeline
@@ -51,7 +51,7 @@ public final class SimulatedTransactor: @unchecked Sendable {
     public private(set) var isDone = false
 
     public init(
-        on host: SimulatedClientHost, id: String, life: Int, _ workload: Workload,
+        on host: SimulatedClientHost, id: Identifier, life: Int, _ workload: Workload,
         raisesEpoch: Bool, book: TransactionBook, timeline: Timeline
     ) {
         self.host = host

@@ -3,7 +3,7 @@ public import Model
 
 /// Producers and readers of one topic of a cluster, and the reading back that judges it.
 public final class Workload {
-    public let topic: String
+    public let topic: Identifier
     public let partitionCount: Int32
     public let history: History
     /// Bytes that each record has beside its value, as a key that means nothing.
@@ -23,7 +23,7 @@ public final class Workload {
     ///   - losesOld: the topic does not keep everything.
     ///   - keyCount: the topic is compacted, and the records have so many keys (`History.keyCount`).
     public init(
-        on cluster: SimulatedCluster, topic: String = "orders", partitionCount: Int32 = 3,
+        on cluster: SimulatedCluster, topic: Identifier = "orders", partitionCount: Int32 = 3,
         settings: [(name: String, value: String)] = [], isVolatile: Bool = false,
         keyCount: Int? = nil, losesOld: Bool = false, paddingBytes: Int = 0
     ) {
@@ -72,7 +72,7 @@ public final class Workload {
     }
 
     /// Reads along from now on, from the replica in `rack` if there is one.
-    public func startReading(in rack: String = "") {
+    public func startReading(in rack: Identifier = "") {
         let reader = makeReader(in: rack)
         reader.onRecord = { [history, checker = cluster.checker] text, offset, place in
             checker.wasRead(offset, of: place)
@@ -94,7 +94,7 @@ public final class Workload {
     }
 
     func makeReader(
-        in rack: String = "", isolation: IsolationLevel = .readUncommitted
+        in rack: Identifier = "", isolation: IsolationLevel = .readUncommitted
     ) -> SimulatedReader {
         let reader = SimulatedReader(
             on: cluster.makeClient(), topic: topic, partitionCount: partitionCount, rack: rack,

@@ -95,7 +95,7 @@ public struct ClusterPlan: Sendable {
     }
 
     /// The rack of a broker.
-    public static func rack(of broker: BrokerID) -> String { "rack-\(broker.rawValue)" }
+    public static func rack(of broker: BrokerID) -> Identifier { "rack-\(broker.rawValue)" }
 
     private func rackLines(_ member: Member) -> [String] {
         guard readsNearby, member.role.isBroker else { return [] }

@@ -6,7 +6,7 @@ final class Chores {
     private let cluster: SimulatedCluster
     private let admin: SimulatedAdmin
     /// A topic whose settings may change without a promise being touched.
-    private let tunable: String
+    private let tunable: Identifier
     /// Topics with promises: they may ask for more replicas in sync, not for fewer than the bounds allow.
     private let guarded: [Workload]
     /// A topic of which records are deleted; nil in most worlds.
@@ -23,7 +23,7 @@ final class Chores {
     private var producerIDs: Set<Int64> = []
 
     init(
-        on cluster: SimulatedCluster, tunable: String, guarded: [Workload],
+        on cluster: SimulatedCluster, tunable: Identifier, guarded: [Workload],
         trimmed: Workload? = nil,
         moving: [TopicPartition] = [],
         movingWithin: [TopicPartition] = []

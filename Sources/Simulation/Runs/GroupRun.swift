@@ -126,7 +126,7 @@ public final class GroupRun {
     }
 
     /// The first name of an instance that no member has, nor one that is still leaving.
-    private var freeInstance: String? {
+    private var freeInstance: Identifier? {
         let taken = Set((members + leavers).compactMap(\.instanceID))
         return (0..<Self.memberMax).map { "i-\($0)" }.first { !taken.contains($0) }
     }

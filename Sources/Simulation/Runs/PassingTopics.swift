@@ -5,7 +5,7 @@ internal import Model
 /// them: to many the first record comes as they go.
 final class PassingTopics {
     struct Topic {
-        let name: String
+        let name: Identifier
         var partitionCount: Int32
     }
 
@@ -28,7 +28,7 @@ final class PassingTopics {
 
     /// A topic that is to be made; nil if there are enough.
     func make() -> Topic? {
-        let names = (0..<Self.countMax).map { "chore-\($0)" }
+        let names: [Identifier] = (0..<Self.countMax).map { "chore-\($0)" }
         guard let name = names.first(where: { name in !topics.contains { $0.name == name } })
         else { return nil }
         let topic = Topic(name: name, partitionCount: Int32(cluster.draw(1...4)))

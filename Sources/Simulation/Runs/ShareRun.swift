@@ -19,7 +19,7 @@ public final class ShareRun {
     static let memberMax = 4
     static let lock = Duration.seconds(3)
     static let deliveriesMax: Int16 = 6
-    static let group = "sharers"
+    static let group: Identifier = "sharers"
 
     public let cluster: SimulatedCluster
     public let book: ShareBook

@@ -61,7 +61,7 @@ public final class TransactionRun {
     }
 
     /// A producer that takes the place of who had the id before.
-    private func follow(_ id: String) -> SimulatedTransactor {
+    private func follow(_ id: Identifier) -> SimulatedTransactor {
         lifeCount += 1
         let producer = SimulatedTransactor(
             on: cluster.makeClient(), id: id, life: lifeCount, workload,

@@ -118,7 +118,7 @@ struct StartupTopicCreator {
         _ topic: StartupTopic, with admin: Admin
     ) async throws(ToolFailure) -> String? {
         var entry = CreateTopicsRequest.CreatableTopic()
-        entry.name = topic.name
+        entry.name = Identifier(topic.name)
         entry.numPartitions = topic.partitionCount
         entry.replicationFactor = topic.replicationFactor
         if let policy = topic.cleanupPolicy {

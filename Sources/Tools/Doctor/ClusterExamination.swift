@@ -117,7 +117,7 @@ struct ClusterExamination: Sendable {
 
     private func numbers(of broker: BrokerID) async -> [String: Int] {
         var numbers: [String: Int] = [:]
-        let resource = ConfigResource(.broker, String(broker.rawValue))
+        let resource = ConfigResource(.broker, Identifier(node: broker))
         // Brokers of other versions may not have all of them: what is not told is not judged.
         guard
             case .success(let described) = await result({ () async throws(ClientError) in

@@ -194,7 +194,7 @@ extension Diagnosis {
 
     /// What is wrong with topics.
     private static func finding(
-        _ topics: [String], _ severity: Finding.Severity, _ check: String, _ what: String,
+        _ topics: [Identifier], _ severity: Finding.Severity, _ check: String, _ what: String,
         _ remedy: String
     ) -> [Finding] {
         guard !topics.isEmpty else { return [] }
@@ -208,9 +208,9 @@ extension Diagnosis {
     }
 
     private static func topicNumbers(_ facts: ClusterFacts) -> [Finding] {
-        var single: [String] = []
-        var impossible: [String] = []
-        var tight: [String] = []
+        var single: [Identifier] = []
+        var impossible: [Identifier] = []
+        var tight: [Identifier] = []
         for topic in facts.topics {
             guard let factor = topic.description.partitions.map(\.replicas.count).min() else {
                 continue

@@ -16,7 +16,7 @@ extension ClusterProbe {
         let underReplicated = described.filter { topic in
             topic.partitions.contains { $0.inSyncReplicas.count < $0.replicas.count }
         }.map(\.name)
-        var minimums: [String: String] = [:]
+        var minimums: [Identifier: String] = [:]
         let result = await request(to: source) { admin throws(ClientError) in
             try await admin.topicConfig("min.insync.replicas", of: underReplicated)
         }
@@ -60,7 +60,7 @@ extension ClusterProbe {
 
     /// Describes the topics that exist and that the client may describe.
     private func describe(
-        _ names: [String], at source: ServerAddress
+        _ names: [Identifier], at source: ServerAddress
     ) async throws(ClientError) -> [TopicDescription] {
         let allowed = names.filter { !deniedTopics.contains($0) }
         let results = try await request(to: source) { admin throws(ClientError) in
@@ -85,7 +85,7 @@ extension ClusterProbe {
         let reach = facts.reach
         guard let node = facts.serving.first(where: { reach[$0.id] == .answers }) else { return }
         let result = await request(to: node.address) { admin throws(ClientError) in
-            try await admin.describeConfigs([ConfigResource(.broker, String(node.id.rawValue))])
+            try await admin.describeConfigs([ConfigResource(.broker, Identifier(node: node.id))])
         }
         switch result {
         case .success(let described):

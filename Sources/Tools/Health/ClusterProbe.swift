@@ -60,7 +60,7 @@ actor ClusterProbe {
     /// Set once DescribeQuorum was denied. Repeating the request would fill the broker's authorizer log.
     private var quorumDenial: ClientError?
     /// The topics that the client is not authorized to describe, which are skipped for the same reason.
-    var deniedTopics: Set<String> = []
+    var deniedTopics: Set<Identifier> = []
 
     init(_ configuration: ClientConfiguration, runtime: ClientRuntime, topics: WatchedTopics) {
         self.configuration = configuration

@@ -1,15 +1,17 @@
+internal import Model
+
 /// The topics whose partitions a `ClusterProbe` checks.
 struct WatchedTopics: Hashable, Sendable {
     /// The rule that selects the topics.
     enum Selection: Hashable, Sendable {
-        case named([String])
+        case named([Identifier])
         /// The topics that match a regular expression in the syntax of `TopicPattern`.
         case matching(String)
         case all
     }
 
     /// The topic that stores the state of consumer groups.
-    static let offsetsTopic = "__consumer_offsets"
+    static let offsetsTopic: Identifier = "__consumer_offsets"
 
     static let none = WatchedTopics(selection: .named([]))
     static let all = WatchedTopics(selection: .all)
@@ -29,14 +31,14 @@ extension WatchedTopics {
         if topics.isEmpty, patterns.isEmpty {
             selection = .all
         } else if patterns.isEmpty, topics.allSatisfy(Self.isLiteral) {
-            selection = .named(topics)
+            selection = .named(topics.map(Identifier.init))
         } else {
             selection = .matching((topics + patterns).joined(separator: ","))
         }
     }
 
     /// Returns a predicate over topic names. An invalid regular expression selects every topic.
-    func predicate() -> (String) -> Bool {
+    func predicate() -> (Identifier) -> Bool {
         let usesGroups = usesGroups
         switch selection {
         case .all: return { _ in true }
@@ -45,7 +47,7 @@ extension WatchedTopics {
         case .matching(let text):
             do {
                 let pattern = try TopicPattern(text)
-                return { pattern.matches($0) || (usesGroups && $0 == Self.offsetsTopic) }
+                return { pattern.matches($0.text) || (usesGroups && $0 == Self.offsetsTopic) }
             } catch {
                 return { _ in true }
             }

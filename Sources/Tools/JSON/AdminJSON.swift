@@ -37,7 +37,7 @@ extension DelegationToken: JSONConvertible {
     var jsonValue: JSONPiece {
         [
             "tokenId": id, "hmac": hmac.base64, "owner": owner,
-            "requester": JSONPiece.nonEmpty(requester), "renewers": renewers,
+            "requester": JSONPiece.nonEmpty(requester.text), "renewers": renewers,
             "issueTimestamp": issued, "expiryTimestamp": expiry, "maxTimestamp": end,
         ]
     }

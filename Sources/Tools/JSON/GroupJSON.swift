@@ -45,7 +45,7 @@ extension GroupListing: JSONConvertible {
     var jsonValue: JSONPiece {
         [
             "groupId": id, "type": JSONPiece.nonEmpty(type), "state": JSONPiece.nonEmpty(state),
-            "protocolType": JSONPiece.nonEmpty(protocolType),
+            "protocolType": JSONPiece.nonEmpty(protocolType.text),
         ]
     }
 }
@@ -78,8 +78,8 @@ extension GroupRebalance: JSONConvertible {
     var jsonValue: JSONPiece {
         [
             "startTimestamp": began, "durationMs": took.inMilliseconds, "generation": generation,
-            "memberCount": memberCount, "cause": cause, "memberId": JSONPiece.nonEmpty(member),
-            "lastAwaitedMemberId": JSONPiece.nonEmpty(waitedFor), "isTimedOut": hasTimedOut,
+            "memberCount": memberCount, "cause": cause, "memberId": JSONPiece.nonEmpty(member.text),
+            "lastAwaitedMemberId": JSONPiece.nonEmpty(waitedFor.text), "isTimedOut": hasTimedOut,
         ]
     }
 }

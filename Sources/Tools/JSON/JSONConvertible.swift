@@ -46,6 +46,10 @@ extension ToolOutput {
 
 // MARK: - Standard types
 
+extension Identifier: JSONConvertible {
+    var jsonValue: JSONPiece { .text(text) }
+}
+
 extension String: JSONConvertible {
     var jsonValue: JSONPiece { .text(self) }
 }

@@ -60,7 +60,7 @@ struct MetadataTree: Sendable {
         add(["provenance", "lastContainedLogTimeMs"], String(position.timestamp.rawValue))
         var names: [UUID: String] = [:]
         for record in image.snapshot() {
-            if case .topic(let topic) = record { names[topic.topicID] = topic.name }
+            if case .topic(let topic) = record { names[topic.topicID] = topic.name.text }
             add(record, names)
         }
         root.add(["local", "version"], Tools.version)
@@ -82,9 +82,9 @@ struct MetadataTree: Sendable {
         case .registerController(let controller):
             add(["cluster", "controllers", String(controller.controllerID)], Self.json(record))
         case .topic(let topic):
-            for place in [["byId", topic.topicID.description], ["byName", topic.name]] {
+            for place in [["byId", topic.topicID.description], ["byName", topic.name.text]] {
                 add(["topics"] + place + ["id"], topic.topicID.description)
-                add(["topics"] + place + ["name"], topic.name)
+                add(["topics"] + place + ["name"], topic.name.text)
             }
         case .partition(let partition):
             let number = String(partition.partitionID)
@@ -95,7 +95,7 @@ struct MetadataTree: Sendable {
         case .config(let config):
             let kind = Self.kinds[config.resourceType] ?? String(config.resourceType)
             let name = config.resourceName.isEmpty ? "<default>" : config.resourceName
-            add(["configs", kind, name, config.name], config.value ?? "")
+            add(["configs", kind, name.text, config.name], config.value ?? "")
         case .producerIds(let ids):
             add(["producerIds", "nextProducerId"], String(ids.nextProducerID))
         default:
@@ -120,10 +120,10 @@ struct MetadataTree: Sendable {
             // Keys and salts are nobody's business here.
             let mechanism = ScramMechanism(rawValue: credential.mechanism)?.name ?? "UNKNOWN"
             add(
-                ["scram", mechanism, credential.name],
+                ["scram", mechanism, credential.name.text],
                 "{\"iterations\":\(credential.iterations),\"keys\":\"[hidden]\"}")
         case .delegationToken(let token):
-            add(["delegationToken", "tokens", token.tokenID], Self.json(record))
+            add(["delegationToken", "tokens", token.tokenID.text], Self.json(record))
         default:
             // Nothing else is in a snapshot.
             break

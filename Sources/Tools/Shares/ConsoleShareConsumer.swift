@@ -43,7 +43,7 @@ enum ConsoleShareConsumer: Tool {
         }
         let type: AcknowledgeType =
             arguments.has("reject") ? .reject : arguments.has("release") ? .release : .accept
-        let topic = try arguments.required("topic")
+        let topic = try arguments.requiredIdentifier("topic")
         let limit = try arguments.limit("max-messages")
         let patience = try arguments.limit("timeout-ms", atMost: Int64(Int32.max))
         var printer = SharePrinter(
@@ -96,7 +96,7 @@ private struct SharePrinter {
     /// Until the limit is reached, nothing comes for `patience`, or the user ends it. Answers with what ended it
     /// early.
     mutating func run(
-        _ consumer: ShareConsumer, _ topic: String, patience: Duration?
+        _ consumer: ShareConsumer, _ topic: Identifier, patience: Duration?
     ) async -> String? {
         do {
             try await consumer.subscribe([topic])

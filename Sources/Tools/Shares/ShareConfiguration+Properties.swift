@@ -1,5 +1,6 @@
 internal import Client
 internal import Configuration
+internal import Model
 
 extension ShareConfiguration {
     /// Takes over the consumer properties that are known.
@@ -15,7 +16,7 @@ extension ShareConfiguration {
                 maxPollInterval = .milliseconds(max(1, try Self.number(key, value)))
             case "check.crcs": checksCRC = value != "false"
             case "allow.auto.create.topics": createsTopics = value != "false"
-            case "client.rack": rack = value
+            case "client.rack": rack = Identifier(value)
             case "share.acknowledgement.mode":
                 guard let mode = AcknowledgementMode(rawValue: value.lowercased()) else {
                     throw .failed("\(key)=\(value): must be implicit or explicit")
@@ -50,7 +51,7 @@ extension ShareConfiguration {
                     + "ids: '\(id)', '\(other)'")
         }
         guard !id.isEmpty else { throw .failed("group.id=: must not be empty") }
-        var settings = ShareConfiguration(groupID: id)
+        var settings = ShareConfiguration(groupID: Identifier(id))
         try settings.apply(properties)
         return settings
     }

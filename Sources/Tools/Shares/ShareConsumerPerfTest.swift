@@ -40,7 +40,7 @@ enum ShareConsumerPerfTest: Tool {
             throw .usage("Missing required argument \"[num-records]\"")
         }
         let run = ShareRun(
-            wanted: wanted, topic: try arguments.required("topic"),
+            wanted: wanted, topic: try arguments.requiredIdentifier("topic"),
             timeout: .milliseconds(try arguments.number("timeout", in: 1...1 << 31) ?? 10_000),
             interval: .milliseconds(
                 try arguments.number("reporting-interval", in: 1...1 << 31) ?? 5_000),
@@ -62,7 +62,7 @@ enum ShareConsumerPerfTest: Tool {
         var members: [ShareRun.Member] = []
         for number in 1...threads {
             var own = client
-            if threads > 1 { own.clientID += "-\(number)" }
+            if threads > 1 { own.clientID = "\(own.clientID)-\(number)" }
             members.append(
                 ShareRun.Member(
                     number: number, clientID: own.clientID,
@@ -77,7 +77,7 @@ enum ShareConsumerPerfTest: Tool {
 struct ShareRun: Sendable {
     struct Member: Sendable {
         let number: Int
-        let clientID: String
+        let clientID: Identifier
         let consumer: ShareConsumer
     }
 
@@ -92,7 +92,7 @@ struct ShareRun: Sendable {
         + "fetch.time.ms"
 
     let wanted: Int64
-    let topic: String
+    let topic: Identifier
     let timeout: Duration
     let interval: Duration
     let isDetailed: Bool
@@ -108,7 +108,7 @@ struct ShareRun: Sendable {
     private static let pollLength = Duration.milliseconds(100)
 
     init(
-        wanted: Int64, topic: String, timeout: Duration, interval: Duration, isDetailed: Bool,
+        wanted: Int64, topic: Identifier, timeout: Duration, interval: Duration, isDetailed: Bool,
         date: DatePattern?, output: ToolOutput
     ) {
         self.wanted = wanted

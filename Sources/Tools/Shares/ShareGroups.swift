@@ -74,7 +74,7 @@ enum ShareGroups: Tool {
         default: break
         }
         if ["reset-offsets", "delete-offsets"].contains(action),
-            arguments.values("group").count > 1
+            arguments.identifiers("group").count > 1
         {
             throw .usage("Option [\(action)] supports one share group at a time.")
         }
@@ -102,7 +102,7 @@ enum ShareGroups: Tool {
             host.output.json(["groups": groups])
             return ExitCode.success
         }
-        let lines = arguments.has("state") ? GroupReport.states(groups) : groups.map(\.id)
+        let lines = arguments.has("state") ? GroupReport.states(groups) : groups.map(\.id.text)
         for line in lines { host.output.line(line) }
         return ExitCode.success
     }
@@ -112,7 +112,7 @@ enum ShareGroups: Tool {
     private static func describe(
         _ arguments: Arguments, _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
-        var names = arguments.values("group")
+        var names = arguments.identifiers("group")
         if arguments.has("all-groups") { names = try await listed(admin).map(\.id) }
         let verbose = arguments.has("verbose")
         var code = ExitCode.success
@@ -177,7 +177,7 @@ enum ShareGroups: Tool {
         _ arguments: Arguments, _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
         let known = try await listed(admin)
-        let names = arguments.has("all-groups") ? known.map(\.id) : arguments.values("group")
+        let names = arguments.has("all-groups") ? known.map(\.id) : arguments.identifiers("group")
         let deletion = GroupDeletion(kind: "share", host: host)
         let (doomed, refused) = deletion.sorted(names, known: known)
         return await deletion.run(doomed, refused: refused, admin).code
@@ -186,9 +186,9 @@ enum ShareGroups: Tool {
     private static func deleteOffsets(
         _ arguments: Arguments, _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
-        let group = try arguments.required("group")
-        let topics = Set(arguments.values("topic")).sorted()
-        let results: [(topic: String, failure: ClientError?)]
+        let group = try arguments.requiredIdentifier("group")
+        let topics = Set(arguments.identifiers("topic")).sorted()
+        let results: [(topic: Identifier, failure: ClientError?)]
         do {
             results = try await admin.deleteShareGroupOffsets(group, of: topics)
         } catch {

@@ -25,7 +25,7 @@ struct ShareOffsetResetter {
     ]
     private static let scopes = ["all-topics", "from-file", "topic"]
 
-    private let group: String
+    private let group: Identifier
     private let arguments: Arguments
     private let host: ToolHost
     private let targets: OffsetResetter
@@ -45,8 +45,8 @@ struct ShareOffsetResetter {
         targets = try OffsetResetter(arguments, host)
     }
 
-    private static func group(_ arguments: Arguments) throws(ToolFailure) -> String {
-        guard let group = arguments.value("group") else {
+    private static func group(_ arguments: Arguments) throws(ToolFailure) -> Identifier {
+        guard let group = arguments.identifier("group") else {
             throw .usage("Option [reset-offsets] takes the option: [group]")
         }
         return group

@@ -10,11 +10,11 @@ enum ShareReport {
 
     /// Where the group stands.
     static func offsets(
-        _ group: String, _ offsets: [TopicPartition: ShareOffset], verbose: Bool
+        _ group: Identifier, _ offsets: [TopicPartition: ShareOffset], verbose: Bool
     ) -> [String] {
         let sorted = offsets.sorted { $0.key < $1.key }
         let rows = sorted.map { partition, offset -> [String] in
-            var row = [group, partition.topic, "\(partition.partition)"]
+            var row = [group.text, partition.topic.text, "\(partition.partition)"]
             if verbose {
                 row.append(
                     offset.leaderEpoch == .none
@@ -29,7 +29,7 @@ enum ShareReport {
         if verbose { header.append("LEADER-EPOCH") }
         header += ["START-OFFSET", "LAG"]
         let widths =
-            [GroupReport.width([group]), GroupReport.width(sorted.map(\.key.topic)), 10]
+            [GroupReport.width([group.text]), GroupReport.width(sorted.map(\.key.topic.text)), 10]
             + (verbose ? [13, 13] : [13])
         return GroupReport.table([header] + rows, widths: widths)
     }
@@ -39,9 +39,9 @@ enum ShareReport {
         let node = group.coordinator
         let coordinator = "\(node.address.host):\(node.address.port)  (\(node.id.rawValue))"
         var header = ["GROUP", "COORDINATOR (ID)", "STATE"]
-        var row = [group.id, coordinator, group.state]
+        var row = [group.id.text, coordinator, group.state]
         var widths = [
-            GroupReport.width([group.id]), GroupReport.width([coordinator], least: 25), 15,
+            GroupReport.width([group.id.text]), GroupReport.width([coordinator], least: 25), 15,
         ]
         if verbose {
             header += ["GROUP-EPOCH", "ASSIGNMENT-EPOCH"]
@@ -60,38 +60,38 @@ enum ShareReport {
         if verbose { header.append("MEMBER-EPOCH") }
         let rows = members.map { member -> [String] in
             let owned = member.assignment ?? []
-            var row = [group.id, member.id, member.host, member.clientID, "\(owned.count)"]
+            var row = [group.id.text, member.id.text, member.host.text, member.clientID.text, "\(owned.count)"]
             if verbose { row.append(member.epoch.map { "\($0)" } ?? GroupReport.missing) }
             return row + [owned.isEmpty ? "" : GroupReport.assignment(owned)]
         }
         let widths =
             [
-                GroupReport.width([group.id]), GroupReport.width(members.map(\.id)),
-                GroupReport.width(members.map(\.host)), GroupReport.width(members.map(\.clientID)),
+                GroupReport.width([group.id.text]), GroupReport.width(members.map(\.id.text)),
+                GroupReport.width(members.map(\.host.text)), GroupReport.width(members.map(\.clientID.text)),
                 12,
             ] + (verbose ? [13] : [])
         return GroupReport.table([header + ["ASSIGNMENT"]] + rows, widths: widths)
     }
 
     /// What `--reset-offsets` sets, or would.
-    static func reset(_ group: String, _ offsets: [TopicPartition: Offset]) -> [String] {
+    static func reset(_ group: Identifier, _ offsets: [TopicPartition: Offset]) -> [String] {
         let sorted = offsets.sorted { $0.key < $1.key }
         let rows = sorted.map { partition, offset in
-            [group, partition.topic, "\(partition.partition)", "\(offset.rawValue)"]
+            [group.text, partition.topic.text, "\(partition.partition)", "\(offset.rawValue)"]
         }
         return GroupReport.table(
             [["GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"]] + rows,
             widths: [
-                GroupReport.width([group]), GroupReport.width(sorted.map(\.key.topic)), 10,
+                GroupReport.width([group.text]), GroupReport.width(sorted.map(\.key.topic.text)), 10,
             ])
     }
 
     /// What came of deleting offsets.
-    static func deleted(_ results: [(topic: String, failure: ClientError?)]) -> [String] {
+    static func deleted(_ results: [(topic: Identifier, failure: ClientError?)]) -> [String] {
         let rows = results.map { result in
-            [result.topic, result.failure.map { "Error: \($0.description)" } ?? "Successful"]
+            [result.topic.text, result.failure.map { "Error: \($0.description)" } ?? "Successful"]
         }
         return GroupReport.table(
-            [["TOPIC", "STATUS"]] + rows, widths: [GroupReport.width(results.map(\.topic))])
+            [["TOPIC", "STATUS"]] + rows, widths: [GroupReport.width(results.map(\.topic.text))])
     }
 }

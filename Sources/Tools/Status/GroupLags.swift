@@ -5,7 +5,7 @@ internal import Model
 struct GroupLags: Sendable {
     /// One group's committed offsets and lag.
     struct Group: Sendable {
-        let id: String
+        let id: Identifier
         let state: String
         let committed: [TopicPartition: Offset]
         /// The number of offsets between the committed offsets and the high watermarks.

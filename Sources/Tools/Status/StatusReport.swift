@@ -40,7 +40,7 @@ struct StatusReport: Sendable {
             case underReplicated = "under-replicated"
         }
 
-        let topic: String
+        let topic: Identifier
         let description: PartitionDescription
         let state: State
     }

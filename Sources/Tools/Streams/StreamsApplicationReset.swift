@@ -25,7 +25,7 @@ enum StreamsApplicationReset: Tool {
     static func run(
         _ arguments: Arguments, on host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
-        let group = try arguments.required("application-id")
+        let group = try arguments.requiredIdentifier("application-id")
         guard !group.isEmpty else { throw .failed("ERROR: The configured groupId is invalid.") }
         let method = try StreamsOffsets.method(arguments)
         let plan = try StreamsResetPlan(arguments)
@@ -57,7 +57,7 @@ enum StreamsApplicationReset: Tool {
 
     /// Members that are left would go on where they are.
     private static func emptyGroup(
-        _ id: String, _ arguments: Arguments, _ admin: Admin, _ host: ToolHost
+        _ id: Identifier, _ arguments: Arguments, _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) {
         let group: GroupDescription
         do {
@@ -92,7 +92,7 @@ enum StreamsApplicationReset: Tool {
     }
 
     private static func delete(
-        _ inferred: [String], _ plan: StreamsResetPlan, _ admin: Admin, _ host: ToolHost
+        _ inferred: [Identifier], _ plan: StreamsResetPlan, _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) {
         let isSpecified = !plan.internalTopics.isEmpty
         let doomed = isSpecified ? plan.internalTopics : inferred
@@ -115,10 +115,10 @@ enum StreamsApplicationReset: Tool {
 
 /// Which topics a reset is about.
 struct StreamsResetPlan: Hashable {
-    let inputTopics: [String]
-    let intermediateTopics: [String]
+    let inputTopics: [Identifier]
+    let intermediateTopics: [Identifier]
     /// The only ones to delete; empty: all that Kafka Streams made.
-    let internalTopics: [String]
+    let internalTopics: [Identifier]
     let isDry: Bool
 
     init(_ arguments: Arguments) throws(ToolFailure) {
@@ -128,24 +128,24 @@ struct StreamsResetPlan: Hashable {
         isDry = arguments.has("dry-run")
     }
 
-    private static func names(_ values: [String]) -> [String] {
-        var seen: Set<String> = []
-        return values.flatMap { $0.split(separator: ",").map(String.init) }
+    private static func names(_ values: [String]) -> [Identifier] {
+        var seen: Set<Identifier> = []
+        return values.flatMap { $0.split(separator: ",").map { Identifier(String($0)) } }
             .filter { seen.insert($0).inserted }
     }
 
     /// As Java prints a list.
-    static func list(_ names: [String]) -> String { "[\(names.joined(separator: ", "))]" }
+    static func list(_ names: [Identifier]) -> String { "[\(names.joined(separator: ", "))]" }
 
     /// Whether Kafka Streams made the topic for this application, by its name. What the user named as input may
     /// be called so by chance.
-    func isInternal(_ topic: String, of application: String) -> Bool {
+    func isInternal(_ topic: Identifier, of application: Identifier) -> Bool {
         guard topic.hasPrefix("\(application)-") else { return false }
         return !inputTopics.contains(topic) && !intermediateTopics.contains(topic)
             && Self.hasInternalForm(topic)
     }
 
-    private static let endings = [
+    private static let endings: [Identifier] = [
         "-changelog", "-repartition", "-subscription-registration-topic",
         "-subscription-response-topic",
     ]
@@ -153,10 +153,10 @@ struct StreamsResetPlan: Hashable {
         "-KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-", "-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-",
     ]
 
-    static func hasInternalForm(_ topic: String) -> Bool {
+    static func hasInternalForm(_ topic: Identifier) -> Bool {
         if endings.contains(where: topic.hasSuffix) { return true }
         guard topic.hasSuffix("-topic") else { return false }
-        let start = topic.dropLast(6)
+        let start = topic.text.dropLast(6)
         let digits = start.reversed().prefix { $0.isASCII && $0.isNumber }
         let stem = start.dropLast(digits.count)
         return !digits.isEmpty

@@ -8,7 +8,7 @@ struct StreamsDescriber {
     init(_ arguments: Arguments) { self.arguments = arguments }
 
     func run(_ admin: Admin, _ host: ToolHost) async throws(ToolFailure) -> Int32 {
-        var names = arguments.values("group")
+        var names = arguments.identifiers("group")
         if arguments.has("all-groups") { names = try await StreamsGroups.listed(admin).map(\.id) }
         var isWhole = true
         var groups: [JSONPiece] = []
@@ -83,7 +83,7 @@ struct StreamsDescriber {
 extension Admin {
     /// What a streams group has committed in topics that its application has not made itself.
     func listStreamsInputOffsets(
-        _ group: String
+        _ group: Identifier
     ) async throws(ClientError) -> [TopicPartition: CommittedOffset] {
         let sources = try await describeStreamsGroup(group).sourceTopics
         return try await listGroupOffsets(group).filter { sources.contains($0.key.topic) }

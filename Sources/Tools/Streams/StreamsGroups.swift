@@ -88,7 +88,7 @@ enum StreamsGroups: Tool {
                     "Option [delete-offsets] takes the [group] and one of these options: "
                         + "[all-input-topics], [input-topic]")
             }
-            guard arguments.values("group").count == 1 else {
+            guard arguments.identifiers("group").count == 1 else {
                 throw .usage("Option [delete-offsets] supports only one [group] at a time.")
             }
         case "reset-offsets": try arguments.needGroups(for: action)
@@ -150,7 +150,7 @@ enum StreamsGroups: Tool {
             host.output.json(["groups": groups])
             return ExitCode.success
         }
-        let lines = arguments.has("state") ? GroupReport.states(groups) : groups.map(\.id)
+        let lines = arguments.has("state") ? GroupReport.states(groups) : groups.map(\.id.text)
         for line in lines { host.output.line(line) }
         return ExitCode.success
     }
@@ -159,11 +159,11 @@ enum StreamsGroups: Tool {
         _ arguments: Arguments, _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
         let known = try await listed(admin)
-        let names = arguments.has("all-groups") ? known.map(\.id) : arguments.values("group")
+        let names = arguments.has("all-groups") ? known.map(\.id) : arguments.identifiers("group")
         let deletion = GroupDeletion(kind: "streams", host: host)
         let (doomed, refused) = deletion.sorted(names, known: known)
         // The groups take the knowledge of their topics with them.
-        var topics: [(group: String, topics: [String])] = []
+        var topics: [(group: Identifier, topics: [Identifier])] = []
         if arguments.has("delete-all-internal-topics") {
             let internalTopics = StreamsTopics(host: host)
             for group in doomed {
@@ -180,10 +180,10 @@ enum StreamsGroups: Tool {
     private static func deleteOffsets(
         _ arguments: Arguments, _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
-        let group = try arguments.required("group")
+        let group = try arguments.requiredIdentifier("group")
         guard arguments.has("all-input-topics") else {
             return try await OffsetDeletion.run(
-                of: group, in: arguments.values("input-topic"), admin, host)
+                of: group, in: arguments.identifiers("input-topic"), admin, host)
         }
         let committed = try await reporting("\nError: ") { () async throws(ClientError) in
             try await admin.listStreamsInputOffsets(group)
@@ -197,18 +197,18 @@ struct StreamsOffsetOwners: OffsetOwners {
     let arguments: Arguments
     let host: ToolHost
 
-    func groups(_ arguments: Arguments, _ admin: Admin) async throws(ToolFailure) -> [String] {
-        guard arguments.has("all-groups") else { return arguments.values("group") }
+    func groups(_ arguments: Arguments, _ admin: Admin) async throws(ToolFailure) -> [Identifier] {
+        guard arguments.has("all-groups") else { return arguments.identifiers("group") }
         return try await StreamsGroups.listed(admin).map(\.id)
     }
 
-    func state(of group: String, _ admin: Admin) async throws(ClientError) -> String {
+    func state(of group: Identifier, _ admin: Admin) async throws(ClientError) -> String {
         try await admin.describeStreamsGroup(group).state
     }
 
     /// Topics of the application's own are read on, unless the user names them.
     func committed(
-        by group: String, _ admin: Admin
+        by group: Identifier, _ admin: Admin
     ) async throws(ClientError) -> [TopicPartition: CommittedOffset] {
         arguments.has("all-input-topics")
             ? try await admin.listStreamsInputOffsets(group)
@@ -216,16 +216,16 @@ struct StreamsOffsetOwners: OffsetOwners {
     }
 
     func objection(
-        to partitions: [TopicPartition], of group: String,
+        to partitions: [TopicPartition], of group: Identifier,
         committed: [TopicPartition: CommittedOffset]
     ) -> String? {
         partitions.allSatisfy { committed[$0] != nil }
             ? nil : "One or more topics are not part of the group '\(group)'."
     }
 
-    func wasReset(_ group: String, _ admin: Admin) async throws(ToolFailure) -> Bool {
+    func wasReset(_ group: Identifier, _ admin: Admin) async throws(ToolFailure) -> Bool {
         let topics = StreamsTopics(host: host)
-        let named = arguments.values("delete-internal-topic")
+        let named = arguments.identifiers("delete-internal-topic")
         guard arguments.has("delete-all-internal-topics") || !named.isEmpty else { return true }
         let all = try await topics.all(of: group, admin)
         guard !arguments.has("delete-all-internal-topics") else {

@@ -13,7 +13,7 @@ struct StreamsOffsets {
         Flag("from-file", .value("file"), "As lines of topic,partition,offset say."),
     ]
 
-    let group: String
+    let group: Identifier
     let method: OffsetResetter.Method
     let plan: StreamsResetPlan
     let host: ToolHost
@@ -72,8 +72,8 @@ struct StreamsOffsets {
     }
 
     private func partitions(
-        of names: [String], _ known: [TopicDescription]
-    ) -> (found: [TopicPartition], missing: [String]) {
+        of names: [Identifier], _ known: [TopicDescription]
+    ) -> (found: [TopicPartition], missing: [Identifier]) {
         let topics = known.filter { names.contains($0.name) }
         let found = topics.flatMap { topic in
             topic.partitions.map { TopicPartition(topic.name, $0.partition) }
@@ -81,10 +81,10 @@ struct StreamsOffsets {
         return (found.sorted(), names.filter { name in !topics.contains { $0.name == name } })
     }
 
-    private func report(_ missing: [String], kind: String, separator: String) {
+    private func report(_ missing: [Identifier], kind: String, separator: String) {
         guard !missing.isEmpty else { return }
         host.output.line("Following \(kind) topics are not found, skipping them")
-        for topic in missing { host.output.line(separator + topic) }
+        for topic in missing { host.output.line(separator + topic.text) }
     }
 
     private func inputOffsets(

@@ -19,13 +19,13 @@ enum StreamsReport {
         }
     }
 
-    static func offsets(_ group: String, _ rows: [OffsetRow], verbose: Bool) -> [String] {
+    static func offsets(_ group: Identifier, _ rows: [OffsetRow], verbose: Bool) -> [String] {
         func cell(_ offset: Offset?) -> String {
             offset.map { "\($0.rawValue)" } ?? GroupReport.missing
         }
         var header = ["GROUP", "TOPIC", "PARTITION"]
         var widths = [
-            GroupReport.width([group]), GroupReport.width(rows.map(\.partition.topic)), 10,
+            GroupReport.width([group.text]), GroupReport.width(rows.map(\.partition.topic.text)), 10,
         ]
         if verbose {
             header += ["CURRENT-OFFSET", "LEADER-EPOCH", "LOG-END-OFFSET"]
@@ -33,7 +33,7 @@ enum StreamsReport {
             widths += [15, 15, 15, 15]
         }
         let lines = rows.map { row -> [String] in
-            var line = [group, row.partition.topic, "\(row.partition.partition)"]
+            var line = [group.text, row.partition.topic.text, "\(row.partition.partition)"]
             if verbose {
                 let epoch = row.committed?.leaderEpoch ?? .none
                 line += [
@@ -51,9 +51,9 @@ enum StreamsReport {
         let node = group.coordinator
         let coordinator = "\(node.address.host):\(node.address.port) (\(node.id.rawValue))"
         var header = ["GROUP", "COORDINATOR (ID)", "STATE"]
-        var row = [group.id, coordinator, group.state]
+        var row = [group.id.text, coordinator, group.state]
         var widths = [
-            GroupReport.width([group.id]), GroupReport.width([coordinator], least: 25), 25,
+            GroupReport.width([group.id.text]), GroupReport.width([coordinator], least: 25), 25,
         ]
         if verbose {
             header += ["GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH"]
@@ -66,17 +66,17 @@ enum StreamsReport {
 
     static func members(_ group: StreamsGroupDescription, verbose: Bool) -> [String] {
         let members = group.members
-        let ids = GroupReport.width(members.map(\.id))
+        let ids = GroupReport.width(members.map(\.id.text))
         let ends = [
-            GroupReport.width(members.map(\.processID)), GroupReport.width(members.map(\.clientID)),
+            GroupReport.width(members.map(\.processID.text)), GroupReport.width(members.map(\.clientID.text)),
         ]
         guard verbose else {
             let rows = members.map {
-                [group.id, $0.id, $0.processID, $0.clientID, tasks($0.assignment)]
+                [group.id.text, $0.id.text, $0.processID.text, $0.clientID.text, tasks($0.assignment)]
             }
             return GroupReport.table(
                 [["GROUP", "MEMBER", "PROCESS", "CLIENT-ID", "ASSIGNMENTS"]] + rows,
-                widths: [GroupReport.width([group.id]), ids] + ends)
+                widths: [GroupReport.width([group.id.text]), ids] + ends)
         }
         let header = [
             "GROUP", "TARGET-ASSIGNMENT-EPOCH", "TOPOLOGY-EPOCH", "MEMBER", "MEMBER-PROTOCOL",
@@ -84,15 +84,15 @@ enum StreamsReport {
         ]
         let rows = members.map { member in
             [
-                group.id, "\(group.targetEpoch)", "\(group.topologyEpoch)", member.id,
-                member.isClassic ? "classic" : "streams", "\(member.epoch)", member.processID,
-                member.clientID, tasks(member.assignment) + tasks(member.target, "TARGET-"),
+                group.id.text, "\(group.targetEpoch)", "\(group.topologyEpoch)", member.id.text,
+                member.isClassic ? "classic" : "streams", "\(member.epoch)", member.processID.text,
+                member.clientID.text, tasks(member.assignment) + tasks(member.target, "TARGET-"),
             ]
         }
         // Kafka has no blank behind the topology's epoch, but room for one.
         return GroupReport.table(
             [header] + rows,
-            widths: [GroupReport.width([group.id]), 25, 14, ids, 15, 15] + ends)
+            widths: [GroupReport.width([group.id.text]), 25, 14, ids, 15, 15] + ends)
     }
 
     /// `ACTIVE: 0:[0,1]; STANDBY: 1:[2]; `

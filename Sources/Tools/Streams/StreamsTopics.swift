@@ -6,7 +6,7 @@ struct StreamsTopics {
     let host: ToolHost
 
     /// Repartition topics and changelogs of the group's topology whose names say that they are; the others are told.
-    func all(of group: String, _ admin: Admin) async throws(ToolFailure) -> [String] {
+    func all(of group: Identifier, _ admin: Admin) async throws(ToolFailure) -> [Identifier] {
         let described: StreamsGroupDescription
         do {
             described = try await admin.describeStreamsGroup(group)
@@ -26,14 +26,14 @@ struct StreamsTopics {
         }
     }
 
-    func tellForeign(_ topic: String, of group: String) {
+    func tellForeign(_ topic: Identifier, of group: Identifier) {
         host.output.line(
             "\nError: The internal topic '\(topic)' is not inferred as internal and thus will not be "
                 + "deleted with the group '\(group)'.")
     }
 
     /// Deletes topics of a group that stays. Answers whether all are gone.
-    func delete(_ topics: [String], of group: String, _ admin: Admin) async -> Bool {
+    func delete(_ topics: [Identifier], of group: Identifier, _ admin: Admin) async -> Bool {
         guard let failure = await failure(deleting: topics, admin) else { return true }
         host.output.line(
             "\nError: Deleting internal topics for group '\(group)' failed due to "
@@ -42,9 +42,9 @@ struct StreamsTopics {
     }
 
     /// Deletes topics of groups that are gone, and tells what came of it.
-    func delete(_ topics: [(group: String, topics: [String])], _ admin: Admin) async -> Bool {
+    func delete(_ topics: [(group: Identifier, topics: [Identifier])], _ admin: Admin) async -> Bool {
         guard !topics.isEmpty else { return true }
-        var failed: [(group: String, failure: ClientError)] = []
+        var failed: [(group: Identifier, failure: ClientError)] = []
         for (group, names) in topics {
             if let failure = await failure(deleting: names, admin) {
                 failed.append((group, failure))
@@ -67,7 +67,7 @@ struct StreamsTopics {
     }
 
     /// Each by itself: one that is gone already holds up no other. The last failure.
-    private func failure(deleting topics: [String], _ admin: Admin) async -> ClientError? {
+    private func failure(deleting topics: [Identifier], _ admin: Admin) async -> ClientError? {
         var last: ClientError?
         for topic in topics {
             do { try await admin.deleteTopics([topic]) } catch {

@@ -33,7 +33,7 @@ enum VerifiableConsumer: Tool {
         _ arguments: Arguments, on host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
         let limit = try arguments.number("max-messages", in: -1 ... .max) ?? -1
-        let topic = try arguments.required("topic")
+        let topic = try arguments.requiredIdentifier("topic")
         let settings = try settings(arguments, host)
         let client = try host.clientConfiguration(arguments)
         let admin = try await host.admin(arguments)
@@ -88,7 +88,7 @@ enum VerifiableConsumer: Tool {
         }
         var settings = ConsumerConfiguration()
         try settings.apply(properties)
-        try settings.apply(group: properties, named: try arguments.required("group-id"))
+        try settings.apply(group: properties, named: try arguments.requiredIdentifier("group-id"))
         return settings
     }
 }

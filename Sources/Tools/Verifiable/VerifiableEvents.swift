@@ -27,7 +27,7 @@ enum VerifiableEvent {
 
     static func place(_ partition: TopicPartition) -> [(name: String, value: JSONPiece)] {
         [
-            ("topic", .text(partition.topic)),
+            ("topic", .text(partition.topic.text)),
             ("partition", .number(Int64(partition.partition))),
         ]
     }

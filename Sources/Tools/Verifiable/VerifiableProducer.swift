@@ -52,7 +52,7 @@ enum VerifiableProducer: Tool {
 
 /// What a verifiable producer writes.
 struct VerifiablePlan: Sendable {
-    let topic: String
+    let topic: Identifier
     /// Nil: without end.
     let limit: Int64?
     /// Records each second, nil: as many as go.
@@ -64,7 +64,7 @@ struct VerifiablePlan: Sendable {
     let keyCount: Int64?
 
     init(_ arguments: Arguments) throws(ToolFailure) {
-        topic = try arguments.required("topic")
+        topic = try arguments.requiredIdentifier("topic")
         limit = try Self.atLeast(0, "max-messages", arguments)
         rate = try Self.atLeast(1, "throughput", arguments)
         acks = try ProducerConfiguration.acks(arguments.value("acks") ?? "-1")
@@ -177,7 +177,7 @@ struct VerifiableProducerRun: Sendable {
             let members =
                 [
                     ("exception", .text(error.javaClass)), ("message", .text(error.description)),
-                    ("topic", .text(plan.topic)),
+                    ("topic", .text(plan.topic.text)),
                 ] + content
             return ("producer_send_error", members)
         }

@@ -28,13 +28,13 @@ enum VerifiableShareConsumer: Tool {
         _ arguments: Arguments, on host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
         let limit = try arguments.number("max-messages", in: -1 ... .max) ?? -1
-        let topic = try arguments.required("topic")
+        let topic = try arguments.requiredIdentifier("topic")
         let mode = try mode(arguments)
         let pattern = try pattern(arguments, mode)
         let properties = try host.clientProperties(arguments)
-        let group = try arguments.required("group-id")
+        let group = try arguments.requiredIdentifier("group-id")
         let strategy = try strategy(arguments)
-        var settings = try ShareConfiguration.named("group-id", else: group, arguments, properties)
+        var settings = try ShareConfiguration.named("group-id", else: group.text, arguments, properties)
         settings.acknowledgementMode = pattern.isEmpty ? .implicit : .explicit
         let client = try host.clientConfiguration(arguments)
         let admin = try await host.admin(arguments)
@@ -142,7 +142,7 @@ struct VerifiableShareRun {
     }
 
     /// Reads until enough is acknowledged or the user ends it. Answers with what ended it early.
-    mutating func read(_ consumer: ShareConsumer, _ topic: String) async -> ClientError? {
+    mutating func read(_ consumer: ShareConsumer, _ topic: Identifier) async -> ClientError? {
         // From here on they are kept.
         _ = await consumer.takeOutcomes()
         do throws(ClientError) {

@@ -32,7 +32,7 @@ enum Verify: Tool {
         let fetchSize = try arguments.number("fetch-size", in: 1...1 << 30) ?? 1 << 20
         let interval = try arguments.number("report-interval-ms", in: 1...1 << 31)
         let admin = try await host.admin(arguments)
-        let plans = try await plans(arguments.values("topic"), pattern, admin)
+        let plans = try await plans(arguments.identifiers("topic"), pattern, admin)
         let verification = ReplicaVerification(
             admin: admin, output: host.output, fetchBytes: Int(fetchSize),
             interval: interval.map { .milliseconds($0) })
@@ -43,14 +43,14 @@ enum Verify: Tool {
 
     /// The partitions to verify, by topic and number.
     private static func plans(
-        _ names: [String], _ pattern: TopicPattern?, _ admin: Admin
+        _ names: [Identifier], _ pattern: TopicPattern?, _ admin: Admin
     ) async throws(ToolFailure) -> [ReplicaVerification.Plan] {
-        let wanted: [String]
+        let wanted: [Identifier]
         if names.isEmpty {
             let all = try await reporting { () async throws(ClientError) in
                 try await admin.listTopics()
             }
-            wanted = all.map(\.name).filter { pattern?.matches($0) ?? true }
+            wanted = all.map(\.name).filter { pattern?.matches($0.text) ?? true }
         } else {
             wanted = Set(names).sorted()
         }

@@ -145,7 +145,7 @@ struct ControlHandlerTests {
     }
 
     @Test func `answer changed settings in the order of the request`() throws {
-        func resource(_ name: String, _ operation: Int8, _ value: String)
+        func resource(_ name: Identifier, _ operation: Int8, _ value: String)
             -> IncrementalAlterConfigsRequest.AlterConfigsResource
         {
             var config = IncrementalAlterConfigsRequest.AlterableConfig()

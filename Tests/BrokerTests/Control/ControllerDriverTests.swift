@@ -80,7 +80,7 @@ struct ControllerDriverTests {
     }
 
     private func createTopic(
-        _ name: String, timeoutMs: Int32 = 60_000,
+        _ name: Identifier, timeoutMs: Int32 = 60_000,
         _ answer: @escaping (CreateTopicsResponse) -> Void
     ) {
         var topic = CreateTopicsRequest.CreatableTopic()
@@ -218,7 +218,7 @@ struct ControllerDriverTests {
         request.timeoutMs = 0
         request.topics = names.map {
             var topic = CreateTopicsRequest.CreatableTopic()
-            topic.name = $0
+            topic.name = Identifier($0)
             topic.numPartitions = 1
             topic.replicationFactor = 1
             return topic

@@ -62,7 +62,7 @@ struct MetadataPublisherTests {
 
     private var topic: [MetadataRecord] { topic("orders", key) }
 
-    private func topic(_ name: String, _ key: PartitionKey) -> [MetadataRecord] {
+    private func topic(_ name: Identifier, _ key: PartitionKey) -> [MetadataRecord] {
         var topic = TopicRecord()
         topic.name = name
         topic.topicID = key.topicID.uuid

@@ -12,7 +12,7 @@ struct TopicCreationTests {
         let channel = ControllerChannel(
             clientID: "test", loop: loop, transport: node.world.transport, security: .none)
         let creation = TopicCreation(node: node, channel: channel)
-        var failures: [String: ErrorCode] = [:]
+        var failures: [Identifier: ErrorCode] = [:]
         creation.create(["orders"]) { failures = $0 }
         loop.pass(.milliseconds(400))
         #expect(failures.isEmpty)

@@ -12,7 +12,7 @@ struct CoordinatorSearch: Sendable {
         case known(BrokerID)
     }
 
-    let groupID: String
+    let groupID: Identifier
     private let retry: Backoff
     private let patience: Duration
     private(set) var place: Place = .unknown(notBefore: .zero)
@@ -24,7 +24,7 @@ struct CoordinatorSearch: Sendable {
     /// No new question for the sake of an overdue answer before then.
     private var nextSuspicion = Instant.zero
 
-    init(_ groupID: String, client: ClientConfiguration) {
+    init(_ groupID: Identifier, client: ClientConfiguration) {
         self.groupID = groupID
         retry = Backoff(first: client.retryBackoff, most: client.retryBackoffMax)
         patience = client.patience

@@ -11,14 +11,14 @@ extension GroupCore {
         /// The members to share out to, if this one was elected.
         var members: [GroupMember] = []
         var assignor: Assignor = .range
-        var protocolName = ""
+        var protocolName: Identifier = ""
         /// Topics that any member reads: the leader looks after their layout.
-        var leaderTopics: [String] = []
+        var leaderTopics: [Identifier] = []
         /// What the leader shared out, and where its replicas are.
-        var counts: [String: Int32] = [:]
-        var racks: [String: [Set<String>]] = [:]
+        var counts: [Identifier: Int32] = [:]
+        var racks: [Identifier: [Set<Identifier>]] = [:]
         /// Topics a pattern matched when this member joined.
-        var matched: [String] = []
+        var matched: [Identifier] = []
     }
 
     mutating func advanceClassic(
@@ -78,7 +78,7 @@ extension GroupCore {
         request.protocolType = "consumer"
         request.protocols = configuration.assignors.map { assignor in
             var entry = JoinGroupRequest.JoinGroupRequestProtocol()
-            entry.name = assignor.rawValue
+            entry.name = Identifier(assignor.rawValue)
             entry.metadata = ConsumerProtocol.subscription(
                 topics: round.matched, owned: owned, generation: epoch, rack: rack, for: assignor)
             return entry
@@ -122,7 +122,7 @@ extension GroupCore {
     private mutating func lead(
         _ answer: JoinGroupResponse, _ metadata: inout MetadataCache
     ) throws(DecodeError) {
-        guard let assignor = Assignor(rawValue: round.protocolName) else {
+        guard let assignor = Assignor(rawValue: round.protocolName.text) else {
             failures.append(.refused(.inconsistentGroupProtocol, message: nil))
             return joinAgain(now: .zero)
         }
@@ -155,8 +155,8 @@ extension GroupCore {
         sync(shares, &network, now: now)
     }
 
-    private func counts(_ metadata: MetadataCache) -> [String: Int32] {
-        var counts: [String: Int32] = [:]
+    private func counts(_ metadata: MetadataCache) -> [Identifier: Int32] {
+        var counts: [Identifier: Int32] = [:]
         for topic in round.leaderTopics {
             counts[topic] = Int32(clamping: metadata.topics[topic]?.partitions.count ?? 0)
         }
@@ -164,9 +164,9 @@ extension GroupCore {
     }
 
     /// Racks count where any member tells its own.
-    private func racks(_ metadata: MetadataCache) -> [String: [Set<String>]] {
+    private func racks(_ metadata: MetadataCache) -> [Identifier: [Set<Identifier>]] {
         guard round.members.contains(where: { $0.rack != nil }) else { return [:] }
-        var racks: [String: [Set<String>]] = [:]
+        var racks: [Identifier: [Set<Identifier>]] = [:]
         for topic in round.leaderTopics {
             racks[topic] = metadata.topics[topic]?.partitions.map { partition in
                 Set(partition.replicas.compactMap { metadata.racks[$0] })
@@ -176,7 +176,7 @@ extension GroupCore {
     }
 
     private mutating func sync(
-        _ shares: [String: [TopicPartition]], _ network: inout Network, now: Instant
+        _ shares: [Identifier: [TopicPartition]], _ network: inout Network, now: Instant
     ) {
         var request = SyncGroupRequest()
         request.groupID = configuration.id

@@ -40,7 +40,7 @@ struct GroupCore {
     }
 
     let configuration: GroupConfiguration
-    let rack: String
+    let rack: Identifier
     let isolationLevel: IsolationLevel
     let offsetReset: OffsetReset
     let retry: Backoff
@@ -57,7 +57,7 @@ struct GroupCore {
     var phase: Phase = .out
     /// Raised whenever answers to what was asked before do not count any more.
     var membership = 0
-    var memberID = ""
+    var memberID: Identifier = ""
     /// Generation or member epoch; -1 while there is none, 0 for a newcomer under KIP-848.
     var epoch: Int32 = -1
     var joinFailures = 0

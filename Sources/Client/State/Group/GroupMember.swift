@@ -6,16 +6,16 @@ internal import Wire
 /// A member as the leader of a classic group sees it, and what it is told: Kafka's own consumer protocol, so
 /// that clients of every make share a group.
 struct GroupMember: Hashable, Sendable {
-    let id: String
-    let instanceID: String?
+    let id: Identifier
+    let instanceID: Identifier?
     /// Ascending.
-    let topics: [String]
+    let topics: [Identifier]
     /// What it says it owns, as of `generation`.
     let owned: [TopicPartition]
     /// -1 if it does not tell.
     let generation: Int32
     /// Where it runs, if it tells (KIP-881).
-    var rack: String?
+    var rack: Identifier?
 
     /// Static members keep their place across restarts: they are told apart by instance.
     static func precedes(_ a: GroupMember, _ b: GroupMember) -> Bool {
@@ -36,7 +36,7 @@ enum ConsumerProtocol {
     // MARK: Subscriptions
 
     static func subscription(
-        topics: [String], owned: [TopicPartition], generation: Int32, rack: String,
+        topics: [Identifier], owned: [TopicPartition], generation: Int32, rack: Identifier,
         for assignor: Assignor
     ) -> SharedBytes {
         var message = ConsumerProtocolSubscription()
@@ -62,7 +62,7 @@ enum ConsumerProtocol {
     }
 
     static func member(
-        id: String, instanceID: String?, metadata: SharedBytes, assignor: Assignor
+        id: Identifier, instanceID: Identifier?, metadata: SharedBytes, assignor: Assignor
     ) throws(DecodeError) -> GroupMember {
         var reader = ByteReader(metadata)
         let version = min(max(try reader.int16(), 0), Self.version)
@@ -88,7 +88,7 @@ enum ConsumerProtocol {
         writer.int32(Int32(topics.count))
         for (topic, partitions) in topics {
             writer.int16(Int16(clamping: topic.utf8.count))
-            writer.utf8(topic)
+            writer.utf8(topic.text)
             writer.int32(Int32(partitions.count))
             for partition in partitions { writer.int32(partition) }
         }
@@ -107,7 +107,7 @@ enum ConsumerProtocol {
             let topic = try reader.string(Int(max(try reader.int16(), 0)))
             let count = Int(max(try reader.int32(), 0))
             try reader.reserve(elements: count, minimumSize: 4)
-            for _ in 0..<count { owned.append(TopicPartition(topic, try reader.int32())) }
+            for _ in 0..<count { owned.append(TopicPartition(Identifier(topic), try reader.int32())) }
         }
         // The first version had no generation.
         return (owned, reader.remaining >= 4 ? try reader.int32() : -1)
@@ -151,8 +151,8 @@ enum ConsumerProtocol {
     /// Runs of one topic each, ascending.
     static func byTopic(
         _ partitions: [TopicPartition]
-    ) -> [(topic: String, partitions: [Int32])] {
-        var topics: [(topic: String, partitions: [Int32])] = []
+    ) -> [(topic: Identifier, partitions: [Int32])] {
+        var topics: [(topic: Identifier, partitions: [Int32])] = []
         for partition in partitions.sorted() {
             if topics.last?.topic != partition.topic { topics.append((partition.topic, [])) }
             topics[topics.count - 1].partitions.append(partition.partition)

@@ -22,10 +22,10 @@ enum GroupQuestion: Hashable, Sendable {
 
 /// Ids that members under KIP-848 make for themselves (KIP-1082): random UUIDs in Kafka's base64.
 enum MemberID {
-    static func make(_ random: inout PRNG) -> String {
+    static func make(_ random: inout PRNG) -> Identifier {
         // Version 4, variant 1, as RFC 9562 has it.
         let high = random.next() & ~0xF000 | 0x4000
         let low = random.next() & ~(0b11 << 62) | 0b10 << 62
-        return UUID(high: high, low: low).description
+        return Identifier(UUID(high: high, low: low).description)
     }
 }

@@ -23,7 +23,7 @@ enum ApiVersionsQuestion {
         return request
     }
 
-    static func frame(version: Int16, correlationID: Int32, clientID: String) -> SharedBytes {
+    static func frame(version: Int16, correlationID: Int32, clientID: Identifier) -> SharedBytes {
         do {
             return try OutgoingRequest(request).frame(
                 version: version, correlationID: correlationID, clientID: clientID)

@@ -28,7 +28,7 @@ public struct OutgoingRequest: Sendable {
 
     /// The frame to send: length, header, body.
     func frame(
-        version: Int16, correlationID: Int32, clientID: String
+        version: Int16, correlationID: Int32, clientID: Identifier
     ) throws(EncodeError) -> SharedBytes {
         var header = RequestHeader()
         header.requestApiKey = apiKey.rawValue

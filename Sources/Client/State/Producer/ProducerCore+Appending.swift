@@ -51,7 +51,7 @@ extension ProducerCore {
     }
 
     /// The producer's own number of a topic; a new one is asked for.
-    private mutating func index(of name: String, metadata: inout MetadataCache) -> Int {
+    private mutating func index(of name: Identifier, metadata: inout MetadataCache) -> Int {
         if let index = topicIndex[name] { return index }
         let index = topics.count
         topicIndex[name] = index

@@ -27,7 +27,7 @@ struct ProducerCore {
 
     /// What the producer keeps for a topic.
     struct Topic {
-        let name: String
+        let name: Identifier
         /// Of every partition that it ever had.
         var queues: [PartitionQueue] = []
         /// How many it has now; 0 while it is not known.
@@ -59,7 +59,7 @@ struct ProducerCore {
     /// No new question about the layout for the sake of overdue answers before then.
     var nextSuspicion = Instant.zero
     var topics: [Topic] = []
-    var topicIndex: [String: Int] = [:]
+    var topicIndex: [Identifier: Int] = [:]
     /// Queues with something in them, in the order in which they got it.
     var active: [PartitionQueue] = []
     var requests: [UInt64: Request] = [:]

@@ -7,7 +7,7 @@ extension ShareCore {
     // MARK: What the application wants
 
     /// Becomes a member that reads these topics, or changes them.
-    mutating func subscribe(_ names: [String], metadata: inout MetadataCache, now: Instant) {
+    mutating func subscribe(_ names: [Identifier], metadata: inout MetadataCache, now: Instant) {
         let wanted = Set(names).sorted()
         for topic in topics where !wanted.contains(topic) { metadata.forget(topic) }
         topics = wanted

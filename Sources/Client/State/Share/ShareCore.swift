@@ -79,19 +79,19 @@ struct ShareCore {
     var underWay: [ShareQuestion: Instant] = [:]
     var phase: Phase = .out
     /// Ascending.
-    var topics: [String] = []
+    var topics: [Identifier] = []
     /// Raised whenever answers to what was asked before do not count any more.
     var membership = 0
-    var memberID = ""
+    var memberID: Identifier = ""
     /// 0 for a newcomer.
     var epoch: Int32 = 0
     var joinFailures = 0
     var heartbeatInterval = Duration.seconds(5)
     var nextHeartbeat = Instant.zero
     /// The subscription the coordinator knows; nil: it is to be told.
-    var toldTopics: [String]?
+    var toldTopics: [Identifier]?
     /// What the last heartbeat told; nil while the coordinator has never heard of this membership.
-    var sentTopics: [String]?
+    var sentTopics: [Identifier]?
     /// An assignment whose topics' names are not all known yet.
     var unresolved: [(topic: TopicID, partitions: [Int32])]?
     /// No new question about the layout before then, neither for those names nor for overdue answers.

@@ -8,10 +8,10 @@ extension Assignor {
     /// - Parameter racks: where the replicas of each partition of a topic are, as far as that is told. Range and the
     ///   sticky ones prefer what is near (KIP-881).
     func assign(
-        _ members: [GroupMember], counts: [String: Int32], racks: [String: [Set<String>]] = [:]
-    ) -> [String: [TopicPartition]] {
+        _ members: [GroupMember], counts: [Identifier: Int32], racks: [Identifier: [Set<Identifier>]] = [:]
+    ) -> [Identifier: [TopicPartition]] {
         let members = members.sorted(by: GroupMember.precedes)
-        var result: [String: [TopicPartition]]
+        var result: [Identifier: [TopicPartition]]
         switch self {
         case .range: result = Self.ranges(members, counts, racks)
         case .roundRobin: result = Self.circle(members, counts)
@@ -26,7 +26,7 @@ extension Assignor {
 
     /// Every partition of subscribed topics, ascending.
     static func partitions(
-        _ members: [GroupMember], _ counts: [String: Int32]
+        _ members: [GroupMember], _ counts: [Identifier: Int32]
     ) -> [TopicPartition] {
         let topics = Set(members.flatMap(\.topics)).sorted()
         return topics.flatMap { topic in
@@ -44,14 +44,14 @@ extension Assignor {
     /// Of each topic every member gets neighbouring partitions, the first ones one more. Topics of one size that the
     /// same members read are split alike, near or not: what belongs together meets at one member.
     private static func ranges(
-        _ members: [GroupMember], _ counts: [String: Int32], _ racks: [String: [Set<String>]]
-    ) -> [String: [TopicPartition]] {
-        var topics: [Audience: [String]] = [:]
+        _ members: [GroupMember], _ counts: [Identifier: Int32], _ racks: [Identifier: [Set<Identifier>]]
+    ) -> [Identifier: [TopicPartition]] {
+        var topics: [Audience: [Identifier]] = [:]
         for topic in Set(members.flatMap(\.topics)).sorted() {
             let readers = members.indices.filter { members[$0].topics.contains(topic) }
             topics[Audience(readers: readers, count: counts[topic] ?? 0), default: []].append(topic)
         }
-        var result: [String: [TopicPartition]] = [:]
+        var result: [Identifier: [TopicPartition]] = [:]
         for (audience, topics) in topics {
             let shares = RangeShare.split(
                 audience.count, among: audience.readers.count
@@ -70,9 +70,9 @@ extension Assignor {
 
     /// One partition after the other goes to the next member in the circle that reads its topic.
     private static func circle(
-        _ members: [GroupMember], _ counts: [String: Int32]
-    ) -> [String: [TopicPartition]] {
-        var result: [String: [TopicPartition]] = [:]
+        _ members: [GroupMember], _ counts: [Identifier: Int32]
+    ) -> [Identifier: [TopicPartition]] {
+        var result: [Identifier: [TopicPartition]] = [:]
         var next = 0
         for partition in partitions(members, counts) {
             while !members[next].topics.contains(partition.topic) {
@@ -87,7 +87,7 @@ extension Assignor {
     /// A partition that another member still reads is given to nobody in this round: its owner learns that
     /// it has to give it up, and the next round gives it away (KIP-429).
     private static func holdBack(
-        _ result: inout [String: [TopicPartition]], _ members: [GroupMember]
+        _ result: inout [Identifier: [TopicPartition]], _ members: [GroupMember]
     ) {
         let owners = StickyAssignment.owners(of: members)
         for member in members {
@@ -100,7 +100,7 @@ extension Assignor {
 
 extension GroupMember {
     /// Whether a partition has a replica where the member runs.
-    func isNear(_ partition: TopicPartition, _ racks: [String: [Set<String>]]) -> Bool {
+    func isNear(_ partition: TopicPartition, _ racks: [Identifier: [Set<Identifier>]]) -> Bool {
         guard let rack, let places = racks[partition.topic],
             places.indices.contains(Int(partition.partition))
         else { return false }

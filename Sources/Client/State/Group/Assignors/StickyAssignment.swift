@@ -10,14 +10,14 @@ struct StickyAssignment {
     private let members: [GroupMember]
     /// By the member's place.
     private var owned: [[TopicPartition]]
-    private let readers: [String: [Int]]
+    private let readers: [Identifier: [Int]]
 
     init(
-        _ members: [GroupMember], _ counts: [String: Int32], _ racks: [String: [Set<String>]] = [:]
+        _ members: [GroupMember], _ counts: [Identifier: Int32], _ racks: [Identifier: [Set<Identifier>]] = [:]
     ) {
         self.members = members
         owned = Array(repeating: [], count: members.count)
-        var readers: [String: [Int]] = [:]
+        var readers: [Identifier: [Int]] = [:]
         for (index, member) in members.enumerated() {
             for topic in member.topics { readers[topic, default: []].append(index) }
         }
@@ -39,14 +39,14 @@ struct StickyAssignment {
     }
 
     /// By member.
-    var result: [String: [TopicPartition]] {
+    var result: [Identifier: [TopicPartition]] {
         Dictionary(uniqueKeysWithValues: members.enumerated().map { ($1.id, owned[$0]) })
     }
 
     /// Who owns what: of several who say so the one of the newest generation; nobody if there are two of
     /// those, for then neither can be believed.
-    static func owners(of members: [GroupMember]) -> [TopicPartition: String] {
-        var claims: [TopicPartition: (generation: Int32, member: String?)] = [:]
+    static func owners(of members: [GroupMember]) -> [TopicPartition: Identifier] {
+        var claims: [TopicPartition: (generation: Int32, member: Identifier?)] = [:]
         for member in members {
             for partition in member.owned {
                 guard let claim = claims[partition], claim.generation >= member.generation else {
@@ -63,7 +63,7 @@ struct StickyAssignment {
 
     /// Gives partitions to those who have least; those that few can read first.
     private mutating func spread(
-        _ partitions: [TopicPartition], _ racks: [String: [Set<String>]]
+        _ partitions: [TopicPartition], _ racks: [Identifier: [Set<Identifier>]]
     ) {
         guard !partitions.isEmpty else { return }
         let ordered = partitions.sorted { a, b in
@@ -103,7 +103,7 @@ struct StickyAssignment {
         let fullest = members.indices.sorted { owned[$0].count > owned[$1].count }
         for from in fullest {
             var best: (partition: Int, from: Int, to: Int)?
-            var tried: Set<String> = []
+            var tried: Set<Identifier> = []
             for (index, partition) in owned[from].enumerated().reversed() {
                 guard tried.insert(partition.topic).inserted else { continue }
                 let able = readers[partition.topic] ?? []

@@ -1,0 +1,31 @@
+internal import Glibc
+
+/// Comparison and hashing by UTF-8 bytes. The operators of `String` use Unicode canonical equivalence instead.
+extension String {
+    /// Compares the UTF-8 bytes of two strings lexicographically.
+    ///
+    /// - Returns: A negative number if this string sorts first, zero if the bytes are equal, and a
+    ///   positive number otherwise.
+    public func compareBytes(to other: String) -> Int {
+        var left = self
+        var right = other
+        return left.withUTF8 { left in
+            right.withUTF8 { right in
+                let shared = Swift.min(left.count, right.count)
+                // SAFETY: both buffers hold at least `shared` bytes and live until the closures return.
+                let order = unsafe shared == 0 ? 0 : memcmp(left.baseAddress!, right.baseAddress!, shared)
+                return order == 0 ? left.count - right.count : Int(order)
+            }
+        }
+    }
+
+    /// Feeds the UTF-8 bytes of this string and their count into `hasher`.
+    public func hashBytes(into hasher: inout Hasher) {
+        var text = self
+        text.withUTF8 { bytes in
+            // SAFETY: the buffer lives until the closure returns.
+            unsafe hasher.combine(bytes: UnsafeRawBufferPointer(bytes))
+            hasher.combine(bytes.count)
+        }
+    }
+}
