@@ -16,6 +16,7 @@ struct ClusterChanges: Sendable {
     private(set) var controller: BrokerID?
     /// The brokers that are unfenced and respond.
     private(set) var serving: Set<BrokerID> = []
+    private var controllerEpoch = Term.zero
     private var fenced: Set<BrokerID> = []
     private var leaders: [PartitionKey: Leadership] = [:]
     private var isKnown = false
@@ -48,8 +49,11 @@ struct ClusterChanges: Sendable {
                     + "a majority of the nodes runs"
             ]
         }
-        guard quorum.leaderID != controller else { return [] }
-        controller = quorum.leaderID
+        // A node can restart and be elected again between two rounds, which changes only the epoch.
+        guard quorum.leaderID != controller || quorum.leaderEpoch != controllerEpoch else {
+            return []
+        }
+        (controller, controllerEpoch) = (quorum.leaderID, quorum.leaderEpoch)
         return [
             "controller is now node \(quorum.leaderID.rawValue) (epoch \(quorum.leaderEpoch.rawValue))"
         ]
