@@ -62,7 +62,7 @@ extension StatusReport {
         let rows = laggingGroups.map { group in
             let unknown = " + unknown in \(group.unknownPartitions) partitions"
             return [
-                group.id, group.state,
+                group.id.text, group.state,
                 String(group.lag) + (group.unknownPartitions > 0 ? unknown : ""),
             ]
         }
