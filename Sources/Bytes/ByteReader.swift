@@ -20,6 +20,23 @@ public enum DecodeError: Error, Hashable, Sendable {
     case trailingBytes(Int)
 }
 
+extension DecodeError: CustomStringConvertible {
+    public var description: String {
+        switch self {
+        case .truncated(let needed, let available):
+            "the input is truncated: \(needed) bytes are needed and \(available) are left"
+        case .invalidLength(let length): "invalid length \(length)"
+        case .invalidVarint: "a varint is too long"
+        case .invalidUTF8: "a string is not valid UTF-8"
+        case .unexpectedNull(let field): "\(field) must not be null"
+        case .invalidValue(let field): "invalid value of \(field)"
+        case .tooManyElements: "too many array elements"
+        case .unsupportedVersion(let version): "unsupported version \(version)"
+        case .trailingBytes(let count): "\(count) unexpected bytes at the end"
+        }
+    }
+}
+
 /// A cursor over bytes that checks every step. Integers are big-endian.
 ///
 /// It holds its block alive, so slices taken from it stay valid after it is gone.

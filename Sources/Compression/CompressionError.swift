@@ -11,3 +11,16 @@ public enum CompressionError: Error, Hashable, Sendable {
     /// The library refused for a reason of its own, such as lack of memory.
     case libraryFailed(CompressionCodec, code: Int)
 }
+
+extension CompressionError: CustomStringConvertible {
+    public var description: String {
+        switch self {
+        case .corrupt(let codec): "corrupt \(codec) data"
+        case .truncated(let codec): "truncated \(codec) data"
+        case .limitExceeded(let codec, let limit):
+            "\(codec) data decompresses to more than \(limit) bytes"
+        case .invalidLevel(let codec, let level): "\(codec) has no compression level \(level)"
+        case .libraryFailed(let codec, let code): "the \(codec) library failed with code \(code)"
+        }
+    }
+}

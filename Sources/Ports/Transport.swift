@@ -46,6 +46,18 @@ public enum CloseReason: Hashable, Sendable {
     case idle
 }
 
+extension CloseReason: CustomStringConvertible {
+    public var description: String {
+        switch self {
+        case .closedByPeer: "the peer closed the connection"
+        case .failed(let error): error.description
+        case .closedLocally: "the connection was closed locally"
+        case .invalidFrame(let length): "the peer sent an invalid frame length of \(length)"
+        case .idle: "the connection was idle for too long"
+        }
+    }
+}
+
 /// How the byte stream is cut.
 public enum Framing: Hashable, Sendable {
     /// Kafka's: int32 length, then that many bytes; longer than `limit` closes the connection.

@@ -10,3 +10,16 @@ public enum ProducerSnapshotError: Error, Hashable, Sendable {
     /// An entry with a value that no producer has, or a second one of the same producer.
     case invalidEntry(index: Int)
 }
+
+extension ProducerSnapshotError: CustomStringConvertible {
+    public var description: String {
+        switch self {
+        case .unsupportedVersion(let version): "unsupported producer snapshot version \(version)"
+        case .crcMismatch(let stored, let computed):
+            "CRC mismatch: stored \(stored), computed \(computed)"
+        case .invalidLength(let entries, let bytes):
+            "\(bytes) bytes do not match \(entries) entries"
+        case .invalidEntry(let index): "entry \(index) is invalid"
+        }
+    }
+}

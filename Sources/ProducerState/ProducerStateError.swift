@@ -22,3 +22,18 @@ public enum ProducerStateError: Error, Hashable, Sendable {
         }
     }
 }
+
+extension ProducerStateError: CustomStringConvertible {
+    public var description: String {
+        switch self {
+        case .outOfOrderSequence(let last, let received):
+            "out of order sequence number \(received); the last one was \(last)"
+        case .fencedEpoch(let current, let received):
+            "producer epoch \(received) is older than the current epoch \(current)"
+        case .transactionOpen(let offset):
+            "a transaction has been open since offset \(offset.rawValue)"
+        case .fencedCoordinator(let current, let received):
+            "coordinator epoch \(received) is older than the current epoch \(current)"
+        }
+    }
+}

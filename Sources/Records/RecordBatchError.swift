@@ -26,6 +26,27 @@ public enum RecordBatchError: Error, Hashable, Sendable {
     case malformedControlRecord(index: Int)
 }
 
+extension RecordBatchError: CustomStringConvertible {
+    public var description: String {
+        switch self {
+        case .truncated(let needed, let available):
+            "the batch is truncated: \(needed) bytes are needed and \(available) are left"
+        case .tooSmall(let size): "a batch of \(size) bytes is smaller than its header"
+        case .unsupportedMagic(let magic): "unsupported record format (magic \(magic))"
+        case .unknownCodec(let codec): "unknown compression codec \(codec)"
+        case .crcMismatch(let stored, let computed):
+            "CRC mismatch: stored \(stored), computed \(computed)"
+        case .invalidOffsets(let base, let delta):
+            "invalid base offset \(base) or last offset delta \(delta)"
+        case .invalidRecordCount(let count): "invalid record count \(count)"
+        case .malformedRecord(let index, let fault): "record \(index) is malformed: \(fault)"
+        case .trailingBytes(let count): "\(count) unexpected bytes after the last record"
+        case .compression(let error): error.description
+        case .malformedControlRecord(let index): "control record \(index) is malformed"
+        }
+    }
+}
+
 /// What is wrong with one record.
 public enum RecordFault: Hashable, Sendable {
     /// It ends before its fields do.
@@ -42,4 +63,18 @@ public enum RecordFault: Hashable, Sendable {
     case offsetOutOfOrder
     /// Its timestamp is outside what 64 bits hold.
     case timestampOverflow
+}
+
+extension RecordFault: CustomStringConvertible {
+    public var description: String {
+        switch self {
+        case .truncated: "it is truncated"
+        case .lengthMismatch: "its length does not match its fields"
+        case .invalidLength: "it contains an invalid length"
+        case .invalidVarint: "a varint is too long"
+        case .unknownAttributes: "it has unknown attributes"
+        case .offsetOutOfOrder: "its offset is out of order"
+        case .timestampOverflow: "its timestamp overflows"
+        }
+    }
 }

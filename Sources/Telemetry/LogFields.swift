@@ -1,14 +1,25 @@
+internal import Model
+
 /// What happened to whom, in the order written: `["partition": partition, "epoch": 7]`.
 public struct LogFields: Sendable, ExpressibleByDictionaryLiteral {
     private(set) var pairs: [(key: String, value: String)] = []
 
     public init(dictionaryLiteral elements: (String, any CustomStringConvertible)...) {
-        pairs = elements.map { (key: $0.0, value: $0.1.description) }
+        pairs = elements.map { (key: $0.0, value: Self.text(of: $0.1)) }
     }
 
     /// Adds a field at the end.
     public mutating func append(_ key: String, _ value: any CustomStringConvertible) {
-        pairs.append((key: key, value: value.description))
+        pairs.append((key: key, value: Self.text(of: value)))
+    }
+
+    /// Formats a value. Durations are whole milliseconds with their unit, and floating-point numbers are rounded.
+    private static func text(of value: any CustomStringConvertible) -> String {
+        if let duration = value as? Duration { return "\(duration.inMilliseconds)ms" }
+        if let number = value as? Double, let whole = Int64(exactly: number.rounded()) {
+            return "\(whole)"
+        }
+        return value.description
     }
 }
 

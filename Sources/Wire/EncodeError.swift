@@ -16,3 +16,17 @@ public enum EncodeError: Error, Hashable, Sendable {
     /// The same tag twice in one section.
     case duplicateTag(UInt32)
 }
+
+extension EncodeError: CustomStringConvertible {
+    public var description: String {
+        switch self {
+        case .unsupportedVersion(let version): "unsupported version \(version)"
+        case .fieldNotInVersion(let field, let version): "version \(version) has no field \(field)"
+        case .unexpectedNull(let field): "\(field) must not be null"
+        case .stringTooLong(let field, let count): "\(field) is too long: \(count) bytes"
+        case .tooLarge(let count): "\(count) bytes do not fit the length field"
+        case .taggedFieldsNotInVersion(let version): "version \(version) has no tagged fields"
+        case .duplicateTag(let tag): "duplicate tag \(tag)"
+        }
+    }
+}

@@ -42,6 +42,13 @@ struct LogTests {
         #expect(Timestamp(time).iso8601 == text)
     }
 
+    @Test func `a log line shows durations in milliseconds and rounds floating-point numbers`() {
+        let notebook = Notebook()
+        notebook.logging().log("broker").info(
+            "loaded", ["took": Duration.microseconds(12_345), "rate": 1_048_576.25])
+        #expect(notebook.lines == ["1970-01-01T00:00:00.000Z INFO loaded took=12ms rate=1048576"])
+    }
+
     @Test func `does not build lines that nobody reads`() {
         let notebook = Notebook()
         let log = notebook.logging().log("raft")

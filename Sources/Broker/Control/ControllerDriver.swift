@@ -86,7 +86,9 @@ extension ControllerDriver {
         guard controller.isActive, term != self.term || leader != controller.settings.nodeID else {
             return
         }
-        resign(because: "the quorum has another leader")
+        resign(
+            because: leader.map { "node \($0.rawValue) leads the quorum in term \(term.rawValue)" }
+                ?? "this node no longer leads the quorum, and no new leader is known")
     }
 
     /// This node leads, and everything before its term was told.

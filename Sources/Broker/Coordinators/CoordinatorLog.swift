@@ -214,3 +214,15 @@ struct CoordinatorError: Error, Equatable {
         }
     }
 }
+
+extension CoordinatorLog.LoadError: CustomStringConvertible {
+    var description: String {
+        switch self {
+        case .log(let error): error.description
+        case .batch(let error): error.description
+        case .record(let offset, let error):
+            "the record at offset \(offset.rawValue) cannot be decoded: \(error)"
+        case .overtaken: "this broker is no longer the leader"
+        }
+    }
+}

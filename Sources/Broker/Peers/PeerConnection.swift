@@ -19,6 +19,20 @@ enum PeerError: Error, Equatable {
     case tooManyRequests
 }
 
+extension PeerError: CustomStringConvertible {
+    var description: String {
+        switch self {
+        case .disconnected(let reason): "disconnected: \(reason)"
+        case .timedOut: "the request timed out"
+        case .undecodable(let error): "the response is malformed: \(error)"
+        case .unencodable(let error): "the request cannot be encoded: \(error)"
+        case .unsupportedVersion(let api): "the peer supports no usable version of \(api)"
+        case .notLoggedIn(let failure): "authentication failed: \(failure)"
+        case .tooManyRequests: "too many requests are in flight"
+        }
+    }
+}
+
 /// This node's requests to one other node, over one connection that is made when first needed and made
 /// anew after it broke. Lives on one loop.
 ///

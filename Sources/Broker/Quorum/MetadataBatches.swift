@@ -18,6 +18,20 @@ enum MetadataBatchError: Error, Equatable {
     case incomplete
 }
 
+extension MetadataBatchError: CustomStringConvertible {
+    var description: String {
+        switch self {
+        case .batch(let error): error.description
+        case .record(let offset, let error):
+            "the record at offset \(offset.rawValue) cannot be decoded: \(error)"
+        case .malformed(let offset): "the batch at offset \(offset.rawValue) is malformed"
+        case .unreadable(let offset, let error):
+            "offset \(offset.rawValue) cannot be read: \(error)"
+        case .incomplete: "the snapshot has no footer"
+        }
+    }
+}
+
 /// Metadata records to batches and back.
 enum MetadataBatches {
     /// Bytes of one batch; larger lists of records become several.

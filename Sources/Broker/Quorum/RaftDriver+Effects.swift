@@ -27,8 +27,8 @@ extension RaftDriver {
         case .highWatermarkAdvanced: break  // told once nothing is left to perform
         case .remembers: forgetForgetting()
         case .leadershipChanged(let leadership):
-            node.log.info(
-                "quorumLeaderChanged",
+            node.log.write(
+                leadership.leader == nil ? logLevel(of: "no leader") : .info, "quorumLeaderChanged",
                 [
                     "leader": leadership.leader?.rawValue ?? -1, "term": leadership.term.rawValue,
                 ])
@@ -208,11 +208,18 @@ extension RaftDriver {
     private func report(_ report: Raft.Report) {
         switch report {
         case .roleChanged(let from, let to, let term):
-            node.log.info(
-                "quorumRoleChanged", ["from": "\(from)", "to": "\(to)", "term": term.rawValue])
+            beginOutage()
+            node.log.write(
+                logLevel(of: "\(from) to \(to)"), "quorumRoleChanged",
+                ["from": "\(from)", "to": "\(to)", "term": term.rawValue])
             metrics.roleChanged(to: "\(to)")
         case .quorumLost(let term):
-            node.log.warn("quorumLost", ["term": term.rawValue])
+            node.log.warn(
+                "quorumLost",
+                [
+                    "term": term.rawValue,
+                    "cause": "A majority of the voters has stopped fetching from this leader.",
+                ])
         case .conflictingLeaders(let term, let known, let claimed):
             node.log.error(
                 "conflictingLeaders",

@@ -79,6 +79,7 @@ extension RaftDriver {
                 return
             }
             self.noteCluster(of: way, response.error)
+            self.trackResponse(response, from: way.peer)
             self.handle { raft, now, effects in
                 raft.responseReceived(response, to: id, now: now, &effects)
             }

@@ -118,3 +118,14 @@ extension RaftDriver: RecordLog {
         }
     }
 }
+
+extension RaftDriver.ProposeError: CustomStringConvertible {
+    var description: String {
+        switch self {
+        case .notLeader: "this node is not the quorum leader"
+        case .overloaded: "too many records are uncommitted"
+        case .unencodable(let error): "a record cannot be encoded: \(error)"
+        case .log(let error): error.description
+        }
+    }
+}

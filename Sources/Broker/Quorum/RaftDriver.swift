@@ -51,6 +51,9 @@ final class RaftDriver {
 
     var peers: [Raft.Peer: PeerConnection] = [:]
     var leaderContact = LeaderContact()
+    /// Present while this node has no working quorum leader.
+    var outage: QuorumOutage?
+    var outageTimer: TimerID?
     /// Nodes that answer as those of another cluster, and what an operator is told of them.
     var strangers: [Raft.Peer: String] = [:]
     var replies: [Raft.RequestToken: (Raft.Response, SharedBytes) -> Void] = [:]
@@ -95,6 +98,7 @@ final class RaftDriver {
             loadedAtStart = nil
             toldSnapshot(snapshot)
         }
+        beginOutage()
         handle { raft, now, effects in raft.start(now: now, &effects) }
     }
 
@@ -281,6 +285,7 @@ final class RaftDriver {
         guard !isTelling, activeTerm != reign.term, let start = reign.start, toldEnd > start
         else { return }
         activeTerm = reign.term
+        leaderConfirmed()
         let lost = leaderContact.takeLost().map(LeaderEnd.lost)
         let steppedDown = look { $0.predecessorSteppedDownAt }.map(LeaderEnd.steppedDown)
         listener?.leadershipActive(in: reign.term, after: steppedDown ?? lost)

@@ -177,3 +177,14 @@ struct FlatJSON {
         byte >= UInt8(ascii: "0") && byte <= UInt8(ascii: "9")
     }
 }
+
+extension ElectionState.FileError: CustomStringConvertible {
+    public var description: String {
+        switch self {
+        case .malformed(let detail): "malformed: \(detail)"
+        case .missing(let field): "\(field) is missing"
+        case .outOfRange(let field): "\(field) is out of range"
+        case .unsupportedVersion(let version): "unsupported version \(version)"
+        }
+    }
+}
