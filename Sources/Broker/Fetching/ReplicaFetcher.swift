@@ -47,6 +47,8 @@ final class ReplicaFetcher {
     var syncing = 0
     var failures = 0
     private var isPumpArmed = false
+    /// True if a connection to the leader was established and its end has not been reported.
+    private var wasConnected = false
     /// Until then the leader is left alone.
     var pausedUntil = Instant.zero
 
@@ -202,6 +204,23 @@ final class ReplicaFetcher {
             clientID: "broker-\(shard.nodeID.rawValue)-fetcher-\(shard.index)", loop: shard.loop,
             transport: shard.node.world.transport, security: shard.node.securityAmongBrokers,
             receiveBufferBytes: shard.node.fetching.receiveBufferBytes)
+        reportDisconnects()
         return connection
+    }
+
+    /// Keeps `DisconnectedLeaders` up to date. Failed connection attempts do not count, so that a leader which stays
+    /// unreachable delays Metadata responses only once.
+    private func reportDisconnects() {
+        connection?.negotiated = { [weak self] _ in
+            guard let self else { return }
+            wasConnected = true
+            shard.node.disconnectedLeaders.reconnected(leader)
+        }
+        connection?.disconnected = { [weak self] reason in
+            guard let self, wasConnected else { return }
+            wasConnected = false
+            guard reason.isByPeer, !members.isEmpty else { return }
+            shard.node.disconnectedLeaders.disconnected(leader, now: shard.loop.now)
+        }
     }
 }

@@ -13,6 +13,10 @@ enum ProduceHandler {
         let exchange = scope.exchange
         let shard = scope.shard
         let connection = scope.connection
+        guard connection?.usage.admitProduce(expectsResponse: request.acks != 0) != false else {
+            exchange.closeConnection()
+            return
+        }
         let plan = ProducePlan(
             request, version: exchange.version, image: shard.image, connection: connection)
         let acknowledgement = Acknowledgement(rawValue: request.acks)
@@ -82,6 +86,7 @@ private struct ProducePlan {
         for topic in request.topicData {
             let id = version >= 13 ? TopicID(topic.topicID) : image.topicID(named: topic.name)
             let known = id.flatMap { image.topic($0) }
+            if let id { connection?.uses(id) }
             for partition in topic.partitionData {
                 let position = count
                 count += 1

@@ -27,6 +27,7 @@ enum FetchHandler {
             return
         }
         scope.countFetch(isFollower: reader.isFollower)
+        scope.trackFetch(request, by: reader)
         let maxBytes = min(
             Int(max(request.maxBytes, 0)), shard.fetchMaxBytes,
             reader.isFollower ? .max : shard.readingLimit(of: scope.exchange))

@@ -15,7 +15,10 @@ enum MetadataHandler {
         let shard = scope.shard
         let missing = topicsToCreate(request, exchange.version, shard)
         guard !missing.isEmpty else {
-            exchange.respond(response(request, exchange, shard))
+            let namesTopics = request.topics?.isEmpty == false
+            shard.metadataResponder.respond(to: scope, namesTopics: namesTopics) {
+                response(request, exchange, shard)
+            }
             return
         }
         let bound = LoopBound(shard, on: shard.loop)
@@ -144,7 +147,7 @@ private struct TopicView {
         shown.replicaNodes = partition.replicas.map(\.rawValue)
         shown.isrNodes = partition.isr.map(\.rawValue)
         shown.offlineReplicas = shard.offlineReplicas(of: partition).map(\.rawValue)
-        if let leader = partition.leader {
+        if let leader = partition.leader, !shard.isIsolatedLeader(of: partition) {
             shown.leaderID = leader.rawValue
             if shard.image.endpoint(of: leader, on: listener) == nil {
                 shown.errorCode = version >= 6 ? .listenerNotFound : .leaderNotAvailable

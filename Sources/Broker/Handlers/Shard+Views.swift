@@ -11,13 +11,13 @@ extension Shard {
         }.map(\.0)
     }
 
-    /// The broker that admin requests may be sent to. Any will do, because brokers forward; the active
-    /// controller saves the way if clients can reach it.
+    /// Returns the broker to which clients should send admin requests. Every broker forwards them, so this broker
+    /// names itself: it is known to be alive, whereas the active controller may just have died. A fenced broker is
+    /// missing from the broker list and names another one.
     func shownController(on listener: String) -> BrokerID {
-        if let controllerID, image.endpoint(of: controllerID, on: listener) != nil {
-            return controllerID
-        }
-        return image.endpoint(of: nodeID, on: listener) != nil ? nodeID : .none
+        if image.endpoint(of: nodeID, on: listener) != nil { return nodeID }
+        return image.allBrokers.first { image.endpoint(of: $0.id, on: listener) != nil }?.id
+            ?? .none
     }
 
     /// How long an answer waits for a topic that the controller has made to be known here.

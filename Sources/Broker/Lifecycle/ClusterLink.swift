@@ -29,6 +29,7 @@ final class ClusterLink {
     let directoryAssignments: DirectoryAssignments
     let topicCreation: TopicCreation
     let forwarder: Forwarder
+    let isolationMonitor: IsolationMonitor?
     private let enrollment: ControllerEnrollment?
     /// Directories that do not say yet what they should of the registration, and what is to be done then.
     private var unnoted: Set<DirectoryID> = []
@@ -72,6 +73,7 @@ final class ClusterLink {
         directoryAssignments = DirectoryAssignments(node: node, channel: channel)
         topicCreation = TopicCreation(node: node, channel: channel)
         forwarder = Forwarder(node: node, channel: channel)
+        isolationMonitor = IsolationMonitor(node: node, shards: shards) { publisher.image }
         enrollment = controller.map { _ in
             ControllerEnrollment(node: node, channel: channel) { publisher.image }
         }
@@ -87,6 +89,7 @@ final class ClusterLink {
         if let lifecycle { join(lifecycle) }
         quorum.start()
         snapshots.start()
+        isolationMonitor?.start()
     }
 
     /// All logs are open: the broker may join, once it is noted as whom.

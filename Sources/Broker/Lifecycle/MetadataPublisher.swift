@@ -156,6 +156,7 @@ final class MetadataPublisher {
                 me.run { $0.applied(image.position.lastOffset, by: index) }
             }
         }
+        LeaderChangeListener(node: node, shards: shards).metadataPublished(image, delta)
     }
 
     /// A controller serves before its broker is registered, so the loops have the rules before everything else.

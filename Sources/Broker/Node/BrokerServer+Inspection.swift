@@ -165,6 +165,8 @@ extension BrokerServer {
             shard.fetchers = [:]
             shard.groupCoordinators = [:]
             shard.topicWaits = []
+            shard.metadataResponder.removeAll()
+            shard.clientRefresher.removeAll()
             shard.sessions = FetchSessionCache(slots: 1)
         } else {
             let link = cluster.take()

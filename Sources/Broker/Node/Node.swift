@@ -18,6 +18,7 @@ public final class Node: Sendable {
     let security: NodeSecurity
     /// The broker's right to answer for its leaderships.
     let lease = Lease()
+    let disconnectedLeaders = DisconnectedLeaders()
     let fetching: FetchSettings
     /// Fetch sessions of all loops together.
     let fetchSessionSlots: Int

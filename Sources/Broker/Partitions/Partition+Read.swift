@@ -116,6 +116,12 @@ extension Partition {
         {
             return refusal
         }
+        // An isolated leader still serves committed records, but new ones arrive only at its successor.
+        if shard.isIsolatedLeader(of: key), !reader.isFollower,
+            target.fetchOffset >= readableEnd(for: reader)
+        {
+            return .failure(.notLeaderOrFollower)
+        }
         var answer = FetchAnswer()
         answer.highWatermark = highWatermark
         answer.logStartOffset = log.logStartOffset

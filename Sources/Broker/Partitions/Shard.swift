@@ -84,6 +84,10 @@ final class Shard {
     /// What members of share groups have of the partitions that are led here.
     private(set) lazy var shares = ShardShares(self)
     private(set) lazy var descriptors = DescriptorRelief(self)
+    private(set) lazy var metadataResponder = MetadataResponder(self)
+    private(set) lazy var clientRefresher = ClientRefresher(self)
+    /// The followers that have stopped fetching while this broker has no lease.
+    var isolation = LeaderIsolation.Status()
     /// Those that are under way.
     var rounds: Set<Round> = []
     /// Producers of which a batch was refused for a moment.
@@ -166,6 +170,11 @@ final class Shard {
                 continue
             }
             if largeBatches.holds(part, of: batch) { continue }
+            if let error = isolationError(for: part.key, acks: batch.acknowledgement) {
+                metrics.produceFailed(topic: partition.name.topic)
+                outcomes.append((part.index, answer(error, to: part)))
+                continue
+            }
             if part.wish != nil, !part.isEnlisted, holds(part, of: batch, for: partition) {
                 continue
             }
@@ -174,7 +183,8 @@ final class Shard {
             {
             case .refused(let outcome):
                 metrics.produceFailed(topic: partition.name.topic)
-                outcomes.append((part.index, answer(outcome, to: part)))
+                let error = maskingSequenceError(outcome, of: partition)
+                outcomes.append((part.index, answer(error, to: part)))
             case .isLarge: checkElsewhere(part, of: batch, for: partition)
             case .appended(let outcome, let required):
                 noteTaken(part)

@@ -59,6 +59,7 @@ final class ClientConnection: ConnectionHandler {
     private var parkedFetches: [any ParkedFetch] = []
     /// First batches of producers that came by this connection.
     var firstBatches = FirstBatches()
+    var usage = ConnectionUsage()
     /// Who the client is.
     var identity: ClientIdentity
     /// Its login was refused: nothing more is heard.
@@ -147,6 +148,7 @@ final class ClientConnection: ConnectionHandler {
             return ClientConnection(server: server, connection: connection, identity)
         }
         guard isMoved else { return false }
+        server.shard.clientRefresher.unregister(self)
         isClosed = true
         slots = []
         parkedFetches = []

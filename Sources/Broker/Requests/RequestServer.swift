@@ -99,6 +99,10 @@ final class RequestServer {
         if shard.node.configuration.limitsConnections(to: listener) {
             shard.node.connections.release(PeerAddress.host(of: connection.peer))
         }
+        shard.clientRefresher.unregister(connection)
+        if let follower = connection.usage.follower, reason.isByPeer {
+            shard.cluster?.run { $0.isolationMonitor?.followerDisconnected(follower) }
+        }
         if let broker = connection.heartbeatOf {
             let wasClosed = reason == .closedByPeer
             shard.cluster?.run { $0.controller?.connectionLost(by: broker, wasClosed: wasClosed) }

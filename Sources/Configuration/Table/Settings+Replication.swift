@@ -11,6 +11,10 @@ extension Settings {
         .int(
             "delete.records.purgatory.purge.interval.requests", 1,
             "Requests between two clean-ups of parked DeleteRecords."),
+        .boolean(
+            "failover.client.disconnect.enable", true, update: .clusterWide,
+            "Martlet's own: after an unresponsive leader is replaced, disconnect the librdkafka clients "
+                + "of its topics once, so that they refresh their metadata."),
         .int(
             "fetch.purgatory.purge.interval.requests", 1000,
             "Requests between two clean-ups of parked fetches."),
@@ -22,6 +26,11 @@ extension Settings {
         .long(
             "leader.imbalance.check.interval.seconds", 300, valid: .atLeast(1),
             "How often leaderships are compared with the preferred replicas."),
+        .int(
+            "leader.isolation.timeout.ms", 1500, valid: .atLeast(-1),
+            "Martlet's own: how long a leader without a lease waits for a Fetch request from an in-sync "
+                + "follower before it redirects its clients. At least three times "
+                + "replica.fetch.wait.max.ms is used. -1 disables the redirect."),
         .int(
             "num.replica.fetchers", 1, valid: .atLeast(1), update: .clusterWide,
             "Connections by which a follower fetches from one leader."),

@@ -66,7 +66,8 @@ public final class History {
     public private(set) var failedCount = 0
     /// When the last acknowledgement came.
     public private(set) var lastAcknowledgement = Instant.zero
-    /// The longest time between two acknowledgements.
+    private var lastAcknowledgements: [TopicPartition: Instant] = [:]
+    /// The longest time between two acknowledgements of the same partition.
     public private(set) var longestGap = Duration.zero
 
     public init(
@@ -93,8 +94,8 @@ public final class History {
         _ value: Value, at offset: Offset, of place: TopicPartition, now: Instant
     ) {
         acknowledgedTotal += 1
-        if lastAcknowledgement != .zero {
-            longestGap = max(longestGap, now - lastAcknowledgement)
+        if let last = lastAcknowledgements.updateValue(now, forKey: place) {
+            longestGap = max(longestGap, now - last)
         }
         lastAcknowledgement = now
         guard offset != .none, kinds[value.producer]?.isKept == true, !isVolatile else { return }
@@ -115,9 +116,13 @@ public final class History {
     public func forgetGap() {
         longestGap = .zero
         lastAcknowledgement = .zero
+        lastAcknowledgements = [:]
     }
 
     // MARK: Readers
+
+    /// Returns the offset after the last record that the consumer has received from a partition.
+    func readEnd(of place: TopicPartition) -> Offset { lastRead[place]?.next ?? .zero }
 
     /// A reader was given a record.
     ///

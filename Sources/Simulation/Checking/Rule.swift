@@ -137,6 +137,9 @@ public enum Rule: String, CaseIterable, Sendable {
     // The run.
     /// After the last fault everything serves again, in bounded time (R12, Q15).
     case comesBack
+    /// Each partition whose leader is cut off from the other nodes, but not from its clients, accepts writes and
+    /// delivers them to consumers again within `CutOffLeaderCheck.limit`.
+    case cutOffLeadersAreLeft
     /// Nothing spins.
     case ends
     /// A node neither ends by itself nor gives up a log directory while nothing is wrong with its disk.

@@ -186,6 +186,10 @@ public final class FaultRun {
     /// Plays it to the end, or to the first rule that is broken.
     public func play() {
         if begin() {
+            if traits.cutsOffLeader {
+                CutOffLeaderCheck(of: workloads[0], on: cluster).run(
+                    checksReads: !traits.readsNearby)
+            }
             disturb()
             recover()
         }

@@ -27,12 +27,15 @@ struct WorldTraits {
     let troublesISRs: Bool
     /// Nodes are short of descriptors now and then.
     let lacksDescriptors: Bool
+    /// The run starts with a `CutOffLeaderCheck`.
+    let cutsOffLeader: Bool
 
     /// Of each record of the topics with a promise: records that lie in several sectors can be torn within.
     private(set) var paddingBytes = 0
 
     init(of seed: UInt64) {
         troublesISRs = seed % 4 == 3
+        cutsOffLeader = seed % 4 == 2
         lacksDescriptors = seed % 32 == 29
         guard seed.isMultiple(of: 3) else {
             changesVoters = seed % 4 == 1
