@@ -16,7 +16,7 @@ RELEASE := $(STATICALLY) --product martlet
 LIBRARIES := build-essential curl pkg-config zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libre2-dev \
 	libssl-dev
 PACKAGES = $(LIBRARIES) openssl kcat python3 python3-venv librdkafka-dev valgrind default-jdk-headless golang-go \
-	golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev
+	iproute2 golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev
 PYTHON := .venv/bin/python
 # Of the wheel in Tests/java-client.txt, what Kafka's own client is and needs.
 JARS := kafka-clients-8.3.2-ccs lz4-java-1.12.0 slf4j-api-2.0.18 snappy-java-1.1.10.8 zstd-jni-1.5.7-15
@@ -29,6 +29,8 @@ SIMULATE := $(BUILD)/release/simulate
 .PHONY: deps packages python java build test unit seeds tested-binary integration conformance processes simulate \
 	simulate-soak simulate-mutants lint format bench counts cluster librdkafka-suite upgrade-drill install \
 	install-files docker-image docker-test clean help
+
+.PHONY: failover-bench
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
@@ -149,6 +151,11 @@ bench: build python ## measure speed and memory; QUICK=1 ONLY=parts CELL=word RU
 	Tests/Bench/run $(BUILD)/release/martlet $(PYTHON) --output $(BUILD)/bench $(if $(QUICK),--quick) \
 	  $(if $(ONLY),--only '$(ONLY)') $(if $(CELL),--cell '$(CELL)') $(if $(RUNS),--runs '$(RUNS)') \
 	  $(if $(AGAINST),--against '$(AGAINST)') $(if $(AGAINST_PIDS),--against-pids '$(AGAINST_PIDS)')
+
+failover-bench: $(if $(BINARY),,build) python java ## failover per partition, 3 faults x 3 clients; TRIALS=n JOBS=n FAULTS=… CLIENTS=… BINARY=…
+	MARTLET_BINARY=$(abspath $(or $(BINARY),$(BUILD)/release/martlet)) PYTHONDONTWRITEBYTECODE=1 \
+	  $(PYTHON) Tests/Integration/client_failover.py $(if $(TRIALS),--trials $(TRIALS)) $(if $(JOBS),--jobs $(JOBS)) \
+	  $(if $(FAULTS),--faults $(FAULTS)) $(if $(CLIENTS),--clients $(CLIENTS))
 
 counts: tested-binary python ## count instructions and allocations of a request; RECORD=1 notes them for continuous integration
 	MARTLET_BINARY=$(abspath $(TESTED)) $(PYTHON) Tests/Bench/counts.py debug $(if $(RECORD),--record)

@@ -133,7 +133,7 @@ def failover(table, runs):
     """The longest gap between acknowledged writes of librdkafka, and how soon a command moves a leader."""
     from confluent_kafka.admin import AdminClient
 
-    promised = {"kill": "<= 1", "pause": "<= 4", "terminate": "<= 0.2"}
+    promised = {"kill": "<= 1", "pause": "<= 5", "terminate": "<= 0.2"}
     with Cluster(3, auto_leader_rebalance_enable="false") as cluster:
         cluster.start()
         cluster.create_topic("bench", 3, 3)

@@ -11,6 +11,12 @@ import time
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 
+def longest_gap(times, since, until):
+    """Returns the longest interval between `since` and `until` that contains none of the ascending `times`."""
+    moments = [since, *(t for t in times if since <= t <= until), until]
+    return max(b - a for a, b in zip(moments, moments[1:]))
+
+
 class Load:
     """An idempotent acks=all producer in a thread of its own."""
 
@@ -21,6 +27,7 @@ class Load:
         self.interval = 1.0 / rate
         self.acknowledged = collections.defaultdict(dict)  # partition -> {number: offset}
         self.times = []  # monotonic times of acknowledgements
+        self.partition_times = collections.defaultdict(list)  # the same by partition
         self.failed = []
         self.sent = collections.Counter()
         self.producer = Producer({
@@ -44,7 +51,9 @@ class Load:
             self.failed.append((message.partition(), number, str(error)))
             return
         self.acknowledged[message.partition()][number] = message.offset()
-        self.times.append(time.monotonic())
+        now = time.monotonic()
+        self.partition_times[message.partition()].append(now)
+        self.times.append(now)
 
     def _run(self):
         following = time.monotonic()
@@ -74,10 +83,24 @@ class Load:
                     f"{len(self.times)} of {target} records acknowledged after {timeout} s")
             time.sleep(0.005)
 
+    def wait_each_partition(self, timeout=30):
+        """Waits until every partition has acknowledged a record that was sent after this call."""
+        waiting = {partition: self.sent[partition] + 1 for partition in range(self.partitions)}
+        deadline = time.monotonic() + timeout
+        while waiting := {p: number for p, number in waiting.items() if number not in self.acknowledged[p]}:
+            if time.monotonic() > deadline:
+                raise AssertionError(f"partitions {sorted(waiting)} acknowledged no new record within {timeout} s")
+            time.sleep(0.005)
+
     def longest_gap(self, since):
-        """The longest time without an acknowledgement after `since`."""
-        moments = [since] + [t for t in self.times if t >= since]
-        return max((b - a for a, b in zip(moments, moments[1:])), default=float("inf"))
+        """Returns the longest time after `since` in which one partition acknowledged nothing.
+
+        A partition that has not recovered counts until the last acknowledgement of any partition.
+        """
+        if not self.times or self.times[-1] < since:
+            return float("inf")
+        until = self.times[-1]
+        return max(longest_gap(self.partition_times[p], since, until) for p in range(self.partitions))
 
     def abandon(self):
         """Ends the thread after a failed test; records left in the queue are dropped."""

@@ -17,6 +17,8 @@ import time
 import urllib.error
 import urllib.request
 
+from log_format import offending_lines
+
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 BINARY = os.environ.get("MARTLET_BINARY", os.path.join(ROOT, ".build", "release", "martlet"))
 PORT_BASE = int(os.environ.get("MARTLET_TEST_PORT_BASE", "29092"))
@@ -106,7 +108,7 @@ class Node:
     def is_ready(self):
         if self.process.poll() is not None:
             raise NodeFailed(f"node {self.number} exited {self.process.returncode}\n{self.tail()}")
-        url = f"http://127.0.0.1:{self.cluster.http_port(self.number)}/ready"
+        url = f"http://{self.cluster.host(self.number)}:{self.cluster.http_port(self.number)}/ready"
         try:
             with urllib.request.urlopen(url, timeout=1) as answer:
                 return answer.status == 200
@@ -141,7 +143,7 @@ class Node:
         return self.process.wait(timeout)
 
     def metrics(self):
-        url = f"http://127.0.0.1:{self.cluster.http_port(self.number)}/metrics"
+        url = f"http://{self.cluster.host(self.number)}:{self.cluster.http_port(self.number)}/metrics"
         with urllib.request.urlopen(url, timeout=5) as answer:
             return answer.read().decode()
 
@@ -156,24 +158,27 @@ class Cluster:
         self.cluster_id = run("storage", "random-uuid").stdout.strip()
         self.size = nodes
         controllers = range(1, nodes + 1)
-        voters = ",".join(f"{n}@127.0.0.1:{self.controller_port(n)}" for n in controllers)
+        voters = ",".join(f"{n}@{self.host(n)}:{self.controller_port(n)}" for n in controllers)
         self.nodes = {}
         for number in range(1, nodes + 1):
             own = {
                 "node.id": number,
                 "process.roles": "broker,controller",
-                "listeners": f"PLAINTEXT://127.0.0.1:{self.port(number)},"
-                             f"CONTROLLER://127.0.0.1:{self.controller_port(number)}",
+                "listeners": f"PLAINTEXT://{self.host(number)}:{self.port(number)},"
+                             f"CONTROLLER://{self.host(number)}:{self.controller_port(number)}",
                 "controller.listener.names": "CONTROLLER",
                 "controller.quorum.voters": voters,
                 "log.dirs": os.path.join(self.directory, f"node-{number}", "data"),
-                "http.listener": f"127.0.0.1:{self.http_port(number)}",
+                "http.listener": f"{self.host(number)}:{self.http_port(number)}",
                 "default.replication.factor": min(nodes, 3),
                 "min.insync.replicas": 2 if nodes >= 3 else 1,
                 "offsets.topic.replication.factor": min(nodes, 3),
             }
             own.update({k.replace("_", "."): v for k, v in properties.items()})
             self.nodes[number] = Node(self, number, own)
+
+    def host(self, number):
+        return "127.0.0.1"
 
     def port(self, number):
         return self.port_base + number - 1
@@ -186,7 +191,7 @@ class Cluster:
 
     @property
     def bootstrap(self):
-        return ",".join(f"127.0.0.1:{self.port(n)}" for n in self.nodes)
+        return ",".join(f"{self.host(n)}:{self.port(n)}" for n in self.nodes)
 
     def format(self):
         for node in self.nodes.values():
@@ -249,8 +254,21 @@ class Cluster:
         for node in self.nodes.values():
             if node.process is not None:
                 node.process.wait()
+        offending = self.offending_log_lines()
         if not self.keep:
             shutil.rmtree(self.directory, ignore_errors=True)
+        assert not offending, "A server log contains a Swift type name or a raw float:\n" + "".join(offending[:5])
+
+    def offending_log_lines(self):
+        # An upgrade test's logs contain lines of an older build.
+        if os.environ.get("MARTLET_PREVIOUS_BINARY"):
+            return []
+        lines = []
+        for node in self.nodes.values():
+            if os.path.isfile(node.log):
+                with open(node.log, errors="replace") as log:
+                    lines += offending_lines(log)
+        return lines
 
     def __enter__(self):
         return self

@@ -1,6 +1,6 @@
-"""Longest gap between acknowledged writes of an ordinary librdkafka producer, by kind of failure.
+"""Longest gap between acknowledged writes to one partition, for an idempotent librdkafka producer, by kind of failure.
 
-Prints worst and median of TRIALS trials (default 20) of each kind; see docs/testing.md for the promises.
+Prints worst and median of TRIALS trials (default 20) of each kind; client_failover.py compares clients.
 Usage: failover_bench.py [trials] [kind ...]
 """
 
@@ -43,6 +43,7 @@ def trial(cluster, kind):
     since = time.monotonic()
     getattr(victim, action)()
     load.wait_acknowledged(1500, 30)
+    load.wait_each_partition(90)
     gap = load.longest_gap(since)
     if action == "pause":
         victim.resume()

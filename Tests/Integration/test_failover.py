@@ -1,7 +1,7 @@
 """Kill, stop and restart nodes under load: nothing acknowledged may be lost, and writes go on in time.
 
 Times are printed, not asserted, except for a generous bound that tells "slow" from "never". The promises
-themselves are in docs/testing.md, measured by `failover_bench.py`.
+themselves are in docs/testing.md, measured by `client_failover.py`.
 """
 
 import os
@@ -31,6 +31,7 @@ class Failover(unittest.TestCase):
     def finish(self, since):
         """Writes go on, the load ends, and the records are compared."""
         self.load.wait_acknowledged(1000, NEVER)
+        self.load.wait_each_partition(NEVER)
         gap = self.load.longest_gap(since)
         self.load.stop()
         self.assertEqual(self.load.failed, [])
@@ -48,6 +49,7 @@ class Failover(unittest.TestCase):
         victim = next(n for n in self.cluster.nodes if n != controller)
         since = self.strike(victim, lambda node: node.kill())
         self.load.wait_acknowledged(1000, NEVER)
+        self.load.wait_each_partition(NEVER)
         self.cluster.nodes[victim].start()
         self.cluster.nodes[victim].wait_ready()
         self.finish(since)
@@ -56,6 +58,7 @@ class Failover(unittest.TestCase):
         victim = self.cluster.controller()
         since = self.strike(victim, lambda node: node.kill())
         self.load.wait_acknowledged(1000, NEVER)
+        self.load.wait_each_partition(NEVER)
         self.cluster.nodes[victim].start()
         self.cluster.nodes[victim].wait_ready()
         self.finish(since)
@@ -65,6 +68,7 @@ class Failover(unittest.TestCase):
         victim = next(n for n in self.cluster.nodes if n != controller)
         since = self.strike(victim, lambda node: node.pause())
         self.load.wait_acknowledged(1000, NEVER)
+        self.load.wait_each_partition(NEVER)
         self.cluster.nodes[victim].resume()
         self.finish(since)
 
@@ -72,6 +76,7 @@ class Failover(unittest.TestCase):
         victim = self.cluster.controller()
         since = self.strike(victim, lambda node: node.pause())
         self.load.wait_acknowledged(1000, NEVER)
+        self.load.wait_each_partition(NEVER)
         self.cluster.nodes[victim].resume()
         self.finish(since)
 

@@ -1,0 +1,19 @@
+"""Finds Swift's debug formatting in a server log. `Cluster.stop` applies it to every node of every test."""
+
+import os
+import re
+
+SOURCES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "Sources")
+MODULES = "|".join(["Swift", *sorted(name for name in os.listdir(SOURCES) if name[0].isupper())])
+# A line of the server's own log. Other lines, such as a backtrace, are not checked.
+LOG_LINE = re.compile(r"\d{4}-\d\d-\d\dT\S+Z [A-Z]+ (.*)")
+DEBUG_FORMAT = re.compile(
+    rf"(?<![\w./-])(?:{MODULES})\.[A-Z]\w*[.(]"  # Ports.CloseReason.closedByPeer
+    r"|\bOptional\(|\(rawValue: "
+    r"|\d\.\d+(?:e-?\d+)? seconds"  # a Duration
+    r"|=-?\d+\.\d+(?:e-?\d+)?(?: |$)")  # a Double
+
+
+def offending_lines(lines):
+    """Returns the log lines that contain a Swift type name or an unformatted floating-point number."""
+    return [line for line in lines if (match := LOG_LINE.match(line)) and DEBUG_FORMAT.search(match[1])]

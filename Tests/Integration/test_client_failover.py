@@ -1,0 +1,85 @@
+"""Regression tests for failover as clients and operators see it. client_failover.py measures the exact times."""
+
+import time
+import unittest
+
+import client_failover
+from checker import longest_gap
+from cluster import Cluster
+from log_format import offending_lines
+
+# Shorter than every client's request timeout, so a client meets it only if the brokers redirect it.
+REDIRECTED = 20
+
+
+class ProducersFindTheNewLeader(unittest.TestCase):
+    def assert_recovers(self, fault, client):
+        if reason := client_failover.lack(fault, client):
+            self.skipTest(reason)
+        result = client_failover.trial(fault, client)
+        print(f"\n{fault}, {client}: {result}")
+        self.assertLess(result["gap"], REDIRECTED)
+        self.assertEqual(result["errors"], [])
+
+    def test_librdkafka_leaves_a_frozen_leader(self):
+        self.assert_recovers("freeze", "librdkafka")
+
+    def test_idempotent_librdkafka_leaves_a_leader_that_is_cut_off(self):
+        self.assert_recovers("cut", "librdkafka-idempotent")
+
+    def test_java_leaves_a_leader_that_is_cut_off(self):
+        self.assert_recovers("cut", "java")
+
+
+class BrokersDuringAFailure(unittest.TestCase):
+    def setUp(self):
+        self.cluster = Cluster(3)
+        self.addCleanup(self.cluster.stop)
+        self.cluster.start()
+
+    def lines(self, number, event=""):
+        with open(self.cluster.nodes[number].log) as log:
+            return [line for line in log if f" {event}" in line]
+
+    def wait_for_line(self, number, event, text=""):
+        deadline = time.monotonic() + 60
+        while not (found := [line for line in self.lines(number, event) if text in line]):
+            self.assertLess(time.monotonic(), deadline, self.cluster.nodes[number].tail())
+            time.sleep(0.1)
+        return found[-1]
+
+    def test_the_log_names_moved_leaders_and_then_the_lost_quorum(self):
+        self.cluster.create_topic("orders", 60, 3)
+        survivor = self.cluster.controller()
+        first, second = (number for number in self.cluster.nodes if number != survivor)
+        self.cluster.nodes[first].kill()
+        moved = self.wait_for_line(survivor, "leadersMoved", f"from={first} ")
+        self.assertRegex(moved, r'partitions=\d+ moves="(orders-\d+ to \d(, )?){10} and \d+ more"')
+        before = len(self.lines(survivor))
+        self.cluster.nodes[second].kill()
+        lost = self.wait_for_line(survivor, "quorumUnavailable", f"do not respond: {first}, {second}.")
+        self.assertIn("Start those nodes", lost)
+        # The node starts a pre-vote about twice a second during this time.
+        time.sleep(3)
+        outage = [line.split(" ", 1)[1] for line in self.lines(survivor)[before:] if " quorum" in line]
+        self.assertEqual(len(outage), len(set(outage)), "".join(outage))
+        self.assertNotIn("another leader", "".join(self.lines(survivor)))
+        self.cluster.nodes[first].start()
+        self.wait_for_line(survivor, "quorumAvailable")
+
+
+class Harness(unittest.TestCase):
+    def test_a_gap_that_has_not_ended_counts_until_the_end_of_the_measurement(self):
+        self.assertEqual(longest_gap([1, 11, 14], since=10, until=15), 3)
+        self.assertEqual(longest_gap([1, 11], since=10, until=70), 59)
+
+    def test_the_log_check_finds_type_names_and_floats(self):
+        prefix = "2026-01-01T00:00:00.123Z INFO event "
+        wrong = [prefix + fields for fields in (
+            "cause=disconnected(Ports.CloseReason.closedByPeer)", 'took="0.0123 seconds"', "ratio=0.5", "id=Optional(1)")]
+        right = [prefix + fields for fields in ("peer=127.0.0.1:9092", "took=12ms", "file=/data/00000.log")]
+        self.assertEqual(offending_lines(wrong + right), wrong)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
