@@ -16,7 +16,10 @@ enum MetadataHandler {
         let access = scope.access
         let (missing, denied) = topicsToCreate(request, exchange.version, shard, access)
         if !missing.isEmpty { shard.cluster?.run { $0.topicCreation.autoCreate(missing) } }
-        exchange.respond(response(request, exchange, shard, access, denied))
+        let namesTopics = request.topics?.isEmpty == false
+        shard.metadataResponder.respond(to: scope, namesTopics: namesTopics) {
+            response(request, exchange, shard, access, denied)
+        }
     }
 
     /// Returns the missing topics to create, and the errors of those that the client may not create.
@@ -151,7 +154,7 @@ private struct TopicView {
         shown.replicaNodes = partition.replicas.map(\.rawValue)
         shown.isrNodes = partition.isr.map(\.rawValue)
         shown.offlineReplicas = shard.offlineReplicas(of: partition).map(\.rawValue)
-        if let leader = partition.leader {
+        if let leader = partition.leader, !shard.isIsolatedLeader(of: partition) {
             shown.leaderID = leader.rawValue
             if shard.image.endpoint(of: leader, on: listener) == nil {
                 shown.errorCode = version >= 6 ? .listenerNotFound : .leaderNotAvailable

@@ -32,6 +32,7 @@ final class ClusterLink {
     let directoryAssignments: DirectoryAssignments
     let topicCreation: TopicCreation
     let forwarder: Forwarder
+    let isolationMonitor: IsolationMonitor?
     private let enrollment: ControllerEnrollment?
     /// Directories that do not say yet what they should of the registration, and what is to be done then.
     private var unnoted: Set<DirectoryID> = []
@@ -81,6 +82,7 @@ final class ClusterLink {
         directoryAssignments = DirectoryAssignments(node: node, channel: channel)
         topicCreation = TopicCreation(node: node, channel: channel)
         forwarder = Forwarder(node: node, channel: channel)
+        isolationMonitor = IsolationMonitor(node: node, shards: shards) { publisher.image }
         enrollment = controller.map { _ in
             ControllerEnrollment(node: node, channel: channel) { publisher.image }
         }
@@ -99,6 +101,7 @@ final class ClusterLink {
         quorum.start()
         snapshots.start()
         stalls.start()
+        isolationMonitor?.start()
     }
 
     /// All logs are open: the broker may join, once it is noted as whom.

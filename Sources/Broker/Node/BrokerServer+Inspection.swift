@@ -171,6 +171,8 @@ extension BrokerServer {
             shard.groupCoordinators = [:]
             shard.topicWaits = []
             shard.sessions.processEnded()
+            shard.metadataResponder.removeAll()
+            shard.clientRefresher.removeAll()
             shard.sessions = FetchSessionCache(slots: 1)
         } else if let listenerShard, listenerShard.loop === loop {
             listenerShard.take().cluster = nil

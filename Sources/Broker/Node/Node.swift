@@ -19,6 +19,7 @@ public final class Node: Sendable {
     /// The broker's right to answer for its leaderships.
     let lease = Lease()
     let health: NodeHealth
+    let disconnectedLeaders = DisconnectedLeaders()
     let fetching: FetchSettings
     /// Fetch sessions of all loops together.
     let fetchSessionSlots: Int

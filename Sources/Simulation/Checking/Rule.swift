@@ -139,6 +139,9 @@ public enum Rule: String, CaseIterable, Sendable {
     case comesBack
     /// While all disks or all links are slow, the quorum keeps a leader and every partition accepts writes.
     case slowClusterIsAvailable
+    /// Each partition whose leader is cut off from the other nodes, but not from its clients, accepts writes and
+    /// delivers them to consumers again within `CutOffLeaderCheck.limit`.
+    case cutOffLeadersAreLeft
     /// Nothing spins.
     case ends
     /// A node neither ends by itself nor gives up a log directory while nothing is wrong with its disk.
