@@ -16,7 +16,7 @@ RELEASE := $(STATICALLY) --product martlet
 LIBRARIES := build-essential curl pkg-config zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libre2-dev \
 	libssl-dev
 PACKAGES = $(LIBRARIES) openssl kcat python3 python3-venv librdkafka-dev valgrind default-jdk-headless golang-go \
-	golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev
+	iproute2 golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev
 PYTHON := .venv/bin/python
 # Of the wheel in Tests/java-client.txt, what Kafka's own client is and needs.
 JARS := kafka-clients-8.3.2-ccs lz4-java-1.12.0 slf4j-api-2.0.18 snappy-java-1.1.10.8 zstd-jni-1.5.7-15

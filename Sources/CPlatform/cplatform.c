@@ -9,6 +9,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -429,6 +430,13 @@ int64_t martlet_descriptor_limit(void) {
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) < 0) return -errno;
     return (int64_t)limit.rlim_cur;
+}
+
+int martlet_affinity_count(void) {
+    // One cpu_set_t holds 1,024 CPUs, and Linux supports 8,192.
+    cpu_set_t sets[8];
+    if (sched_getaffinity(0, sizeof sets, sets) < 0) return -errno;
+    return CPU_COUNT_S(sizeof sets, sets);
 }
 
 int64_t martlet_raise_descriptor_limit(void) {

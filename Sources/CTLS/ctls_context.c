@@ -218,13 +218,13 @@ int ctls_offer(ctls_context *context, const char *const *names, int count) {
     }
     int least = SSL_CTX_get_min_proto_version(context);
     int most = SSL_CTX_get_max_proto_version(context);
-    if (!old[0]) least = TLS1_3_VERSION;
-    if (!new[0]) most = TLS1_2_VERSION;
+    // OpenSSL knows the names of suites that it is built without. A version with no usable suite is disabled.
+    if (!old[0] || SSL_CTX_set_cipher_list(context, old) != 1) least = TLS1_3_VERSION;
+    if (!new[0] || SSL_CTX_set_ciphersuites(context, new) != 1) most = TLS1_2_VERSION;
+    ERR_clear_error();
     if (least > most) return count;
     SSL_CTX_set_min_proto_version(context, least);
     SSL_CTX_set_max_proto_version(context, most);
-    if (old[0] && SSL_CTX_set_cipher_list(context, old) != 1) return count;
-    if (new[0] && SSL_CTX_set_ciphersuites(context, new) != 1) return count;
     return -1;
 }
 

@@ -43,7 +43,7 @@ public struct ClientConfiguration: Hashable, Sendable {
     /// Metadata older than this is asked for again [`metadata.max.age.ms`].
     public var metadataMaxAge: Duration = .minutes(5)
     /// The largest answer that is read; a longer one closes the connection.
-    public var answerBytesMax: Int = 512 << 20
+    public var answerBytesMax = Int(Int32.max)
     /// Requests to one server that wait or are under way; more are refused.
     public var requestsPerServerMax: Int = 1_000
 

@@ -47,7 +47,8 @@ public struct HostAndPort: Hashable, Sendable, CustomStringConvertible {
         if host.hasPrefix("["), host.hasSuffix("]") {
             host = host.dropFirst().dropLast()
             guard !host.isEmpty else { return nil }
-        } else if host.contains(":") {
+        } else if host.contains(":"), InternetAddress.bytes(of: String(host)).isEmpty {
+            // Kafka accepts an IPv6 literal without brackets, which `$(POD_IP):9092` produces.
             return nil
         }
         guard mayBeBlank || !host.isEmpty,
@@ -59,7 +60,15 @@ public struct HostAndPort: Hashable, Sendable, CustomStringConvertible {
     public var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
 
     /// All addresses of the machine: good to listen on, useless to connect to.
-    var isWildcard: Bool { host.isEmpty || host == "0.0.0.0" || host == "::" }
+    public var isWildcard: Bool {
+        let bytes = InternetAddress.bytes(of: host)
+        return host.isEmpty || (!bytes.isEmpty && bytes.allSatisfy { $0 == 0 })
+    }
+
+    /// Parses the address of a controller. As in Kafka, a leading `NAME://` is allowed and ignored.
+    init?(controller text: String) {
+        self.init(String(text.split(separator: "://", maxSplits: 1).last ?? ""))
+    }
 }
 
 /// `id@host:port` in `controller.quorum.voters`.
@@ -75,7 +84,7 @@ public struct StaticVoter: Hashable, Sendable, CustomStringConvertible {
     /// Nil if `text` is not of that form.
     public init?(_ text: String) {
         guard let mark = text.firstIndex(of: "@"), let id = Int32(text[..<mark]), id >= 0,
-            let address = HostAndPort(String(text[text.index(after: mark)...]))
+            let address = HostAndPort(controller: String(text[text.index(after: mark)...]))
         else { return nil }
         self.init(id: BrokerID(id), address: address)
     }

@@ -146,45 +146,57 @@ extension NodeConfiguration.Draft {
         }
     }
 
-    /// What is not advertised explicitly is advertised as it listens, by this machine's name if need be.
+    /// Derives the advertised endpoints as `KafkaConfig` does. An empty host becomes the canonical host name.
     private mutating func readAdvertised(
         _ addresses: [ListenerAddress], _ protocols: [String: SecurityProtocol]
     ) {
         let setting = "advertised.listeners"
-        let isWritten = settings.fromFile[setting] != nil
-        let written = isWritten ? readAddresses(setting) : addresses
-        for address in written {
-            if !addresses.contains(where: { $0.name == address.name }) {
+        let isExplicit = settings.fromFile[setting] != nil
+        let explicit = isExplicit ? readAddresses(setting) : []
+        for (index, address) in explicit.enumerated()
+        where explicit[..<index].contains(where: { $0.name == address.name }) {
+            refuse(setting, allowed: "without \(address.name) twice")
+        }
+        for address in isExplicit ? explicit : addresses
+        where isBroker && !isControllerListener(address.name) {
+            guard addresses.contains(where: { $0.name == address.name }) else {
                 refuse(setting, allowed: "a subset of listeners, without \(address.name)")
                 continue
             }
-            let isForController = isControllerListener(address.name)
-            if !address.host.isEmpty, HostAndPort(host: address.host, port: 0).isWildcard {
-                guard isForController, !isWritten else {
-                    refuse(
-                        setting,
-                        allowed: "a host that others can connect to, which \(address.host) is not")
-                    continue
-                }
-                advertise(address, host: hostName, protocols)
-                continue
-            }
-            advertise(address, host: address.host.isEmpty ? hostName : address.host, protocols)
+            // Kafka starts with a listener on [::] and no advertised.listeners, but not with one on 0.0.0.0.
+            let isDerived = !isExplicit && address.isWildcard && address.host.contains(":")
+            advertise(isDerived ? address.withoutHost : address, protocols)
         }
-        // Advertising the broker's listeners leaves the controller's as they listen.
-        for address in addresses
-        where isControllerListener(address.name)
-            && !written.contains(where: { $0.name == address.name })
-        {
-            let isWildcard = HostAndPort(host: address.host, port: 0).isWildcard
-            advertise(address, host: isWildcard ? hostName : address.host, protocols)
+        for name in controllerListenerNames
+        where !advertised.contains(where: { $0.listener == name }) {
+            guard let listener = addresses.first(where: { $0.name == name }) else { continue }
+            advertise(
+                explicit.first { $0.name == name } ?? defaultAdvertisedAddress(of: listener),
+                protocols)
         }
     }
 
+    /// The address of a controller listener that `advertised.listeners` does not name. If the first controller
+    /// listener binds all addresses, it advertises this node's entry in `controller.quorum.voters`.
+    private func defaultAdvertisedAddress(of listener: ListenerAddress) -> ListenerAddress {
+        guard listener.isWildcard else { return listener }
+        let voters = settings.list("controller.quorum.voters").compactMap { StaticVoter($0) }
+        guard listener.name == controllerListenerNames.first,
+            let own = voters.first(where: { $0.id == nodeID })?.address, !own.isWildcard
+        else { return listener.withoutHost }
+        return ListenerAddress(name: listener.name, host: own.host, port: own.port)
+    }
+
     private mutating func advertise(
-        _ address: ListenerAddress, host: String, _ protocols: [String: SecurityProtocol]
+        _ address: ListenerAddress, _ protocols: [String: SecurityProtocol]
     ) {
+        guard address.host.isEmpty || !address.isWildcard else {
+            return refuse(
+                "advertised.listeners",
+                allowed: "a host that others can connect to, which \(address.host) is not")
+        }
         guard let security = protocols[address.name] else { return }
+        let host = address.host.isEmpty ? hostName : address.host
         advertised.append(
             Endpoint(
                 listener: address.name, host: host, port: address.port, securityProtocol: security))
@@ -218,5 +230,12 @@ extension NodeConfiguration.Draft {
                     name, value: settings.fromFile[name] ?? interBrokerListener,
                     allowed: "one of the advertised listeners, \(names.joined(separator: ", "))"))
         }
+    }
+}
+
+extension ListenerAddress {
+    fileprivate var isWildcard: Bool { HostAndPort(host: host, port: port).isWildcard }
+    fileprivate var withoutHost: ListenerAddress {
+        ListenerAddress(name: name, host: "", port: port)
     }
 }

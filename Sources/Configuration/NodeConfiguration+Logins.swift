@@ -62,7 +62,8 @@ extension NodeConfiguration.Draft {
             refuse(setting, allowed: "some of \(Self.mechanisms) for the listener \(listener)")
             return
         }
-        for name in names where SASLMechanism(name: name) == nil {
+        let unsupported = names.filter { SASLMechanism(name: $0) == nil }
+        if unsupported.count == names.count, let name = unsupported.first {
             let isDefault = name == "GSSAPI" && settings.given(setting) == nil
             refuse(
                 setting,
@@ -71,6 +72,12 @@ extension NodeConfiguration.Draft {
                         ? "its default, GSSAPI, is Kerberos, which is not served"
                         : "\(name) is not served"))
             return
+        }
+        if !unsupported.isEmpty {
+            warn(
+                setting,
+                "The listener \(listener) ignores \(unsupported.joined(separator: ", ")). "
+                    + "The supported mechanisms are \(Self.mechanisms).")
         }
         for mechanism in settings.mechanisms(of: listener) {
             switch mechanism {

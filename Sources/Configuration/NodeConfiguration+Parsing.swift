@@ -2,10 +2,12 @@ internal import Model
 
 extension NodeConfiguration {
     /// Reads and checks a node's configuration. `hostName` is what an address without a host is advertised as.
+    /// It is evaluated at most once and only if needed, because it may query a name server.
     ///
     /// - Parameter isComplete: false where only directories are wanted, whose file may lack who logs in.
     public static func parse(
-        _ properties: Properties, hostName: String, isComplete: Bool = true
+        _ properties: Properties, hostName: @autoclosure @escaping () -> String,
+        isComplete: Bool = true
     ) throws(InvalidConfiguration) -> NodeConfiguration {
         var draft = Draft(hostName: hostName)
         draft.readSettings(properties)
@@ -43,7 +45,8 @@ extension NodeConfiguration {
 
     /// A configuration in the making: each step reads one subject and notes what is wrong with it.
     struct Draft {
-        let hostName: String
+        private let resolveHostName: () -> String
+        lazy var hostName = resolveHostName()
         var settings = BrokerSettings()
         var problems: [SettingProblem] = []
         var warnings: [ConfigurationWarning] = []
@@ -64,7 +67,7 @@ extension NodeConfiguration {
         var logDirectories: [String] = []
         var metadataDirectory = ""
 
-        init(hostName: String) { self.hostName = hostName }
+        init(hostName: @escaping () -> String) { resolveHostName = hostName }
 
         func isControllerListener(_ name: String) -> Bool {
             controllerListenerNames.contains(name)

@@ -17,7 +17,7 @@ extension NodeConfiguration.Draft {
         }
         let serversName = "controller.quorum.bootstrap.servers"
         for entry in settings.list(serversName) {
-            guard let server = HostAndPort(entry) else {
+            guard let server = HostAndPort(controller: entry) else {
                 refuse(serversName, allowed: "host:port,…, unlike \(entry)")
                 continue
             }

@@ -107,7 +107,7 @@ extension NodeConfiguration {
     public var connectionsMaxIdle: Duration? { settings.limit("connections.max.idle.ms") }
     public var connectionsMax: Int { settings.int("max.connections") }
     public var connectionsMaxPerAddress: Int { settings.int("max.connections.per.ip") }
-    /// Addresses with a limit of their own.
+    /// Addresses and host names with a limit of their own.
     public var connectionsMaxByAddress: [String: Int] {
         SettingRule.connectionCounts(settings.text("max.connections.per.ip.overrides") ?? "")
             ?? [:]

@@ -17,9 +17,9 @@ public struct NodeConfiguration: Sendable {
     /// Where the quorum connects, in the order written. Empty on a broker.
     public let controllerListeners: [Endpoint]
     /// What clients and brokers are told. Empty on a controller.
-    public let advertisedListeners: [Endpoint]
+    public internal(set) var advertisedListeners: [Endpoint]
     /// What the quorum is told. Empty on a broker.
-    public let advertisedControllerListeners: [Endpoint]
+    public internal(set) var advertisedControllerListeners: [Endpoint]
     /// The listener brokers use among themselves.
     public let interBrokerListener: String
     /// `controller.listener.names`; the first is used to talk to the quorum.
@@ -45,6 +45,22 @@ public struct NodeConfiguration: Sendable {
 
     /// One line each, for the log.
     public let warnings: [ConfigurationWarning]
+
+    /// Returns a copy in which each advertised port 0 is replaced by the port that its listener has bound.
+    ///
+    /// - Parameter ports: The bound ports by listener name.
+    public func advertising(boundPorts ports: [String: UInt16]) -> NodeConfiguration {
+        func corrected(_ endpoint: Endpoint) -> Endpoint {
+            guard endpoint.port == 0, let port = ports[endpoint.listener] else { return endpoint }
+            return Endpoint(
+                listener: endpoint.listener, host: endpoint.host, port: port,
+                securityProtocol: endpoint.securityProtocol)
+        }
+        var copy = self
+        copy.advertisedListeners = advertisedListeners.map(corrected)
+        copy.advertisedControllerListeners = advertisedControllerListeners.map(corrected)
+        return copy
+    }
 }
 
 /// Something odd in a configuration that does not stop the start.

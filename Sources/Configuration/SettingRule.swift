@@ -37,7 +37,7 @@ public enum SettingRule: Sendable {
         case .listOfNonEmpty: "without blank entries"
         case .notBlank: "not blank"
         case .throttledReplicas: "partition:broker,partition:broker,… or *"
-        case .connectionsByAddress: "address:count,address:count,… with addresses in digits"
+        case .connectionsByAddress: "host:count,host:count,… with host names or IP addresses"
         case .offsetReset: "latest, earliest or by_duration:PnDTnHnMn.nS"
         }
     }
@@ -83,7 +83,7 @@ public enum SettingRule: Sendable {
             if address.hasPrefix("["), address.hasSuffix("]") {
                 address = String(address.dropFirst().dropLast())
             }
-            guard InternetAddress.isInDigits(address) else { return nil }
+            guard HostAndPort("[\(address)]:0") != nil else { return nil }
             counts[address] = Int(count)
         }
         return counts

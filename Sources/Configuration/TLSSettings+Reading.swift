@@ -22,6 +22,25 @@ extension TLSSettings {
         allowsFewerNames = reader.value("ssl.allow.san.changes") == "true"
         try reader.refuseClasses()
     }
+
+    /// Describes the protocol versions in the settings that `init(reading:)` ignores because they are unsupported.
+    public static func warnings(reading text: @escaping (String) -> String?) -> [String] {
+        let reader = Reader(text: text)
+        var warnings: [String] = []
+        let ignored = SettingKind.entries(reader.value("ssl.enabled.protocols") ?? "")
+            .filter { Version(rawValue: $0) == nil }
+        if !ignored.isEmpty {
+            warnings.append(
+                "ssl.enabled.protocols: Ignoring \(ignored.joined(separator: ", ")). "
+                    + "Only TLSv1.2 and TLSv1.3 are supported. Remove the others from the list.")
+        }
+        if let name = reader.value("ssl.protocol"), Reader.isLegacyProtocol(name) {
+            warnings.append(
+                "ssl.protocol: Ignoring \(name), which is not supported. "
+                    + "The versions in ssl.enabled.protocols are used. Remove the setting.")
+        }
+        return warnings
+    }
 }
 
 private struct Reader {
@@ -106,21 +125,27 @@ private struct Reader {
         return isPEM ? .pemFile(path, password: nil) : .pkcs12File(path, password: password)
     }
 
+    /// Whether `name` is an obsolete `SSLContext` algorithm. Java still negotiates `ssl.enabled.protocols` with it.
+    static func isLegacyProtocol(_ name: String) -> Bool {
+        ["ssl", "sslv2", "sslv3", "tlsv1", "tlsv1.1"].contains(name.lowercased())
+    }
+
     func versions() throws(SettingProblem) -> Set<TLSSettings.Version> {
-        let known = TLSSettings.Version.allCases.map(\.rawValue)
-        if let preferred = value("ssl.protocol"), preferred != "TLS", !known.contains(preferred) {
+        if let preferred = value("ssl.protocol"), !Self.isLegacyProtocol(preferred),
+            !["tls", "tlsv1.2", "tlsv1.3"].contains(preferred.lowercased())
+        {
             throw SettingProblem("ssl.protocol", value: preferred, allowed: "TLSv1.2 or TLSv1.3")
         }
         guard let list = value("ssl.enabled.protocols") else {
             return Set(TLSSettings.Version.allCases)
         }
-        let versions = SettingKind.entries(list).map(TLSSettings.Version.init)
-        guard !versions.contains(nil) else {
-            // RFC 8996: older ones protect nothing.
+        // RFC 8996 deprecates all older versions.
+        let versions = Set(SettingKind.entries(list).compactMap(TLSSettings.Version.init))
+        guard !versions.isEmpty else {
             throw SettingProblem(
-                "ssl.enabled.protocols", value: list, allowed: "made of TLSv1.2 and TLSv1.3")
+                "ssl.enabled.protocols", value: list, allowed: "a list with TLSv1.2 or TLSv1.3")
         }
-        return Set(versions.compactMap { $0 })
+        return versions
     }
 
     func checksHostNames() throws(SettingProblem) -> Bool {
@@ -136,8 +161,11 @@ private struct Reader {
 
     /// Java's own ways to make keys and engines: what they do is not done here.
     func refuseClasses() throws(SettingProblem) {
+        let defaults = [
+            "SunJSSE", "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
+        ]
         for name in ["ssl.engine.factory.class", "ssl.provider"] {
-            if let found = value(name) {
+            if let found = value(name), !defaults.contains(found) {
                 throw SettingProblem(name, value: found, allowed: "left out: TLS is OpenSSL's here")
             }
         }

@@ -86,8 +86,10 @@ extension MetadataImage {
     }
 
     /// The limit that holds for an address.
-    public func quota(_ limit: QuotaLimit, address: String) -> Double? {
-        for name in [address, nil] {
+    ///
+    /// - Parameter alias: Another spelling of the address, such as an IPv6 address with all eight groups.
+    public func quota(_ limit: QuotaLimit, address: String, alias: String? = nil) -> Double? {
+        for name in [address, alias, nil] {
             let entity = QuotaEntity([.init(type: QuotaEntity.address, name: name)])
             if let value = quotas[entity]?[limit.rawValue] { return value }
         }

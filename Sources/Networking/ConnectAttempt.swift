@@ -1,3 +1,4 @@
+internal import Glibc
 internal import Model
 internal import Platform
 internal import Ports
@@ -9,6 +10,8 @@ final class ConnectAttempt {
     let deadline: Instant
     /// Addresses not yet tried, in order.
     var addresses: ArraySlice<SocketAddress> = []
+    /// Whether the host resolved to more than one address.
+    var hasAlternatives = false
     /// The limit of the address being tried, or of the look-up.
     var timer: TimerID?
     /// What went wrong with the last address.
@@ -24,6 +27,12 @@ final class ConnectAttempt {
 
     func error(_ errno: Errno) -> NetworkError {
         NetworkError(errno, operation: "connect", address: name)
+    }
+
+    /// Records the error of one address. An unusable address family does not hide the error of another address.
+    func recordFailure(_ errno: Errno) {
+        let isUnusable = [ENETUNREACH, EAFNOSUPPORT, EADDRNOTAVAIL].contains(errno.code)
+        if failure == nil || !isUnusable { failure = error(errno) }
     }
 
     /// Arms the limit of the next step.

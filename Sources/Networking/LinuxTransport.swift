@@ -40,6 +40,12 @@ public final class LinuxTransport: Transport {
         try OpenSSLContext(settings)
     }
 
+    public func addresses(of host: String) throws(NetworkError) -> [String] {
+        try Resolver.addresses(of: host, port: 0, .names, operation: "resolve").compactMap(\.host)
+    }
+
+    public var descriptorSupply: DescriptorSupply { Descriptors.supply }
+
     // MARK: Listening
 
     /// Listens on every address of `host`, which is resolved here and may wait for a name server.
@@ -58,7 +64,7 @@ public final class LinuxTransport: Transport {
         let turn = Mutex(0)
         let services = services
         return TCPListener(
-            sockets, port: chosen, refusesFrom: options.refusesFrom, on: networks[0].loop,
+            sockets, port: chosen, options: options, on: networks[0].loop,
             report: report
         ) { accepted in
             let index = turn.withLock { turn in
@@ -88,8 +94,14 @@ public final class LinuxTransport: Transport {
     private func bind(
         host: String, port: UInt16, _ options: SocketOptions
     ) throws(NetworkError) -> [BoundSocket] {
-        guard !host.isEmpty else { return [try bindAll(port: port, options)] }
+        guard !host.isEmpty else { return [try bindAll(port: port, options, name: "*")] }
         var addresses = try Resolver.addresses(of: host, port: port, .names, operation: "listen")
+        if options.wildcardIsDualStack, addresses.contains(where: \.isWildcard) {
+            return [try bindAll(port: port, options, name: host)]
+        }
+        // A hosts file can list an address twice, and the second bind would fail.
+        var seen = Set<String>()
+        addresses.removeAll { !seen.insert($0.text).inserted }
         var sockets: [BoundSocket] = []
         var failure: Errno?
         for index in addresses.indices {
@@ -111,21 +123,21 @@ public final class LinuxTransport: Transport {
 
     /// All addresses: one IPv6 socket that takes IPv4 too, or IPv4 alone where there is no IPv6.
     private func bindAll(
-        port: UInt16, _ options: SocketOptions
+        port: UInt16, _ options: SocketOptions, name: String
     ) throws(NetworkError) -> BoundSocket {
         do throws(Errno) {
             return try BoundSocket(
                 .any(family: AF_INET6, port: port), options, isDualStack: true)
         } catch {
             guard error.code == EAFNOSUPPORT || error.code == EADDRNOTAVAIL else {
-                throw NetworkError(error, operation: "listen", address: "*:\(port)")
+                throw NetworkError(error, operation: "listen", address: "\(name):\(port)")
             }
         }
         do throws(Errno) {
             return try BoundSocket(
                 .any(family: AF_INET, port: port), options, isDualStack: false)
         } catch {
-            throw NetworkError(error, operation: "listen", address: "*:\(port)")
+            throw NetworkError(error, operation: "listen", address: "\(name):\(port)")
         }
     }
 }

@@ -5,6 +5,7 @@ internal import Synchronization
 /// What connections of all loops share: the threads that may block, and who has which loop.
 final class NetworkServices: Sendable {
     let resolver = Resolver()
+    let failedAddresses = FailedAddresses()
     let coldReads = ColdReads()
 
     private let networks = Mutex<[ObjectIdentifier: LoopNetwork]>([:])

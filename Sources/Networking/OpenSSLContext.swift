@@ -21,6 +21,15 @@ final class OpenSSLContext: TLSContext {
     var loaded: LoadedTLS { current.withLock { $0 } }
     var subject: String? { loaded.subject }
 
+    var warnings: [String] {
+        let ignored = loaded.unknownCipherSuites
+        guard !ignored.isEmpty else { return [] }
+        return [
+            "ssl.cipher.suites: OpenSSL does not support \(ignored.joined(separator: ", ")). "
+                + "The other suites are used. Remove the unsupported suites from the list."
+        ]
+    }
+
     func renew(
         _ settings: TLSSettings, isTrial: Bool, done: @escaping @Sendable (TLSRenewal) -> Void
     ) {
@@ -49,6 +58,8 @@ final class LoadedTLS: @unchecked Sendable {
     let settings: TLSSettings
     /// Tells apart what was read from the stores at different times.
     let content: Int
+    /// The entries of `ssl.cipher.suites` that are ignored. Written only by `init`.
+    private(set) var unknownCipherSuites: [String] = []
 
     init(_ settings: TLSSettings) throws(TLSError) {
         let keys = try StoreSource.read(settings.keys)
@@ -110,19 +121,30 @@ final class LoadedTLS: @unchecked Sendable {
         let versions = settings.versions
         _ = unsafe ctls_speak(
             context, versions.contains(.tls12) ? 1 : 0, versions.contains(.tls13) ? 1 : 0)
-        let suites = settings.cipherSuites
-        guard !suites.isEmpty else { return }
+        guard !settings.cipherSuites.isEmpty else { return }
+        // Java lists signaling values (RFC 5746) among the suites. OpenSSL sends them by itself.
+        var suites = settings.cipherSuites.filter { !$0.hasSuffix("_SCSV") }
+        while !suites.isEmpty {
+            let result = offer(suites)
+            guard result >= 0 else { return }
+            guard result < suites.count else {
+                throw TLSError("ssl.cipher.suites: none is of a version in ssl.enabled.protocols")
+            }
+            unknownCipherSuites.append(suites.remove(at: result))
+        }
+        throw TLSError(
+            "ssl.cipher.suites: OpenSSL supports none of "
+                + "\(settings.cipherSuites.joined(separator: ", ")). Remove the setting to use the defaults."
+        )
+    }
+
+    /// Returns the result of `ctls_offer`.
+    private func offer(_ suites: [String]) -> Int {
         // SAFETY: the names live until all are freed behind the call.
         let names = unsafe suites.map { unsafe strdup($0) }
         defer { unsafe names.forEach { unsafe free($0) } }
-        let answer = unsafe names.map { unsafe UnsafePointer($0) }.withUnsafeBufferPointer {
+        return unsafe names.map { unsafe UnsafePointer($0) }.withUnsafeBufferPointer {
             Int(unsafe ctls_offer(context, $0.baseAddress, Int32($0.count)))
-        }
-        guard answer != suites.count else {
-            throw TLSError("ssl.cipher.suites: none is of a version in ssl.enabled.protocols")
-        }
-        guard answer < 0 else {
-            throw TLSError("ssl.cipher.suites: OpenSSL does not know \(suites[answer])")
         }
     }
 

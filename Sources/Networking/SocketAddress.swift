@@ -36,18 +36,33 @@ struct SocketAddress: Sendable {
         unsafe withUnsafePointer(to: storage) { unsafe martlet_is_loopback($0) == 1 }
     }
 
+    /// Whether this is `0.0.0.0` or `::`.
+    var isWildcard: Bool { ["0.0.0.0", "::"].contains(host) }
+
     /// As in `10.0.0.7:9092` or `[::1]:9092`. IPv4 inside IPv6 is shown as IPv4.
     var text: String {
+        guard let host else { return "unknown" }
+        return host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
+    }
+
+    /// The address literal without the port. An IPv4-mapped address is returned as IPv4.
+    var host: String? {
+        guard var host = name(flags: NI_NUMERICHOST) else { return nil }
+        if host.hasPrefix("::ffff:"), host.contains(".") { host.removeFirst(7) }
+        return host
+    }
+
+    /// The result of a reverse lookup, or nil if the address has no name. Blocks while the name server responds.
+    var reverseName: String? { name(flags: NI_NAMEREQD) }
+
+    private func name(flags: Int32) -> String? {
         var buffer = [CChar](repeating: 0, count: Int(NI_MAXHOST))
         let code = unsafe withPointer { address, length in
-            unsafe getnameinfo(
-                address, length, &buffer, socklen_t(buffer.count), nil, 0, NI_NUMERICHOST)
+            unsafe getnameinfo(address, length, &buffer, socklen_t(buffer.count), nil, 0, flags)
         }
-        guard code == 0 else { return "unknown" }
+        guard code == 0 else { return nil }
         let end = buffer.firstIndex(of: 0) ?? buffer.count
-        var host = String(decoding: buffer[..<end].map(UInt8.init(bitPattern:)), as: UTF8.self)
-        if host.hasPrefix("::ffff:"), host.contains(".") { host.removeFirst(7) }
-        return host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
+        return String(decoding: buffer[..<end].map(UInt8.init(bitPattern:)), as: UTF8.self)
     }
 
     /// This machine's end of a socket.

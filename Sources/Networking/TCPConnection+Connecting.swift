@@ -40,7 +40,8 @@ extension TCPConnection {
     ) {
         switch answer {
         case .success(let addresses):
-            attempt.addresses = addresses[...]
+            attempt.hasAlternatives = addresses.count > 1
+            attempt.addresses = services.failedAddresses.ordered(addresses)[...]
             tryNextAddress(attempt)
         case .failure(let error): finish(.failed(error))
         }
@@ -54,6 +55,7 @@ extension TCPConnection {
                 let begun = try Self.beginConnect(address, options)
                 let raw = begun.raw
                 socket = consume begun
+                if attempt.hasAlternatives { unprovenAddress = address.text }
                 watch = try network.loop.watch(raw, self)
                 let now = network.loop.now
                 let share = (attempt.deadline - now) / (attempt.addresses.count + 1)
@@ -62,7 +64,7 @@ extension TCPConnection {
                 }
             } catch {
                 socket = nil
-                attempt.failure = attempt.error(error)
+                attempt.recordFailure(error)
             }
         }
         let failure = attempt.failure
@@ -120,9 +122,23 @@ extension TCPConnection {
         return (local, remote)
     }
 
+    /// Moves the current address behind the other addresses of its name, unless it has proven to work.
+    func recordAddressFailure() {
+        guard let address = unprovenAddress.take() else { return }
+        services.failedAddresses.recordFailure(of: address)
+    }
+
+    /// An address has proven to work when it delivers a second frame. The first frame is the ApiVersions response,
+    /// which the wrong node also sends.
+    func countTowardsProof(frames count: Int) {
+        unprovenFrameCount += count
+        if unprovenFrameCount > 1 { unprovenAddress = nil }
+    }
+
     private func attemptFailed(_ attempt: ConnectAttempt, _ errno: Errno) {
         guard case .connecting = phase else { return }
-        attempt.failure = attempt.error(errno)
+        attempt.recordFailure(errno)
+        recordAddressFailure()
         dropSocket()
         tryNextAddress(attempt)
     }

@@ -119,6 +119,7 @@ extension TCPConnection {
     /// Hands the frames of one read to the handler.
     private func deliver() {
         guard !network.frames.isEmpty else { return }
+        if unprovenAddress != nil { countTowardsProof(frames: network.frames.count) }
         handler?.received(network.frames, on: self)
         network.frames.removeAll(keepingCapacity: true)
         network.arena.recycle()

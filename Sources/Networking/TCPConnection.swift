@@ -40,6 +40,9 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     let options: SocketOptions
     var peer: String
     var handler: (any ConnectionHandler)?
+    /// The address of an outgoing connection to a name with several addresses, until the address has proven to work.
+    var unprovenAddress: String?
+    var unprovenFrameCount = 0
 
     var phase: Phase
     var socket: OwnedDescriptor?
@@ -220,6 +223,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     func finish(_ reason: CloseReason) {
         guard !isClosed else { return }
         if case .connecting(let attempt) = phase { attempt.end(on: network.loop) }
+        recordAddressFailure()
         if case .closedLocally = reason { tls?.sayGoodbye() }
         phase = .closed
         letGo()

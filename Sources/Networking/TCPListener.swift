@@ -12,7 +12,7 @@ internal import Synchronization
 /// ever. So one descriptor is held in reserve: it is given up to take the connection and close it,
 /// and then taken back.
 final class TCPListener: Listener, @unchecked Sendable {
-    // SAFETY: `port`, `refusesFrom`, `home` and the closures never change; the rest is used on `home` only, after
+    // SAFETY: `port`, `options`, `home` and the closures never change; the rest is used on `home` only, after
     // `init`.
 
     /// Connections accepted in a row, before others have their turn.
@@ -25,7 +25,7 @@ final class TCPListener: Listener, @unchecked Sendable {
     typealias Adopt = @Sendable (_ accepted: AcceptedSocket) -> Void
 
     let port: UInt16
-    private let refusesFrom: DescriptorSupply?
+    private let options: SocketOptions
     private let home: EpollLoop
     private let adopt: Adopt
     private let report: @Sendable (TransportTrouble) -> Void
@@ -36,11 +36,11 @@ final class TCPListener: Listener, @unchecked Sendable {
     private var nextReport = Instant.zero
 
     init(
-        _ sockets: [BoundSocket], port: UInt16, refusesFrom: DescriptorSupply?, on home: EpollLoop,
+        _ sockets: [BoundSocket], port: UInt16, options: SocketOptions, on home: EpollLoop,
         report: @escaping @Sendable (TransportTrouble) -> Void, adopt: @escaping Adopt
     ) {
         self.port = port
-        self.refusesFrom = refusesFrom
+        self.options = options
         self.home = home
         self.adopt = adopt
         self.report = report
@@ -117,11 +117,19 @@ final class TCPListener: Listener, @unchecked Sendable {
         var address = SocketAddress()
         let raw = unsafe martlet_accept(door.socket.raw, &address.storage, &address.length)
         let descriptor = try OwnedDescriptor(opening: raw)
-        if let refusesFrom, Descriptors.supplyByPresentLimit >= refusesFrom { return nil }
+        guard hasDescriptorsLeft else { return nil }
         return AcceptedSocket(descriptor, from: address)
     }
 
+    private var hasDescriptorsLeft: Bool {
+        guard let threshold = options.refusesFrom else { return true }
+        let supply = Descriptors.supplyByPresentLimit
+        return supply < threshold
+            || (supply < .noneForConnections && options.usesDescriptorReserve?() == true)
+    }
+
     private func noteRefusal() {
+        options.connectionRejected?()
         refused += 1
         reportNowAndThen { .outOfDescriptors(port: port, refused: refused) }
     }

@@ -59,8 +59,15 @@ public enum HostProcess {
         try Errno.check(martlet_kill(process, SIGTERM))
     }
 
-    /// Processors this process may run on: the default number of loops.
-    public static var processorCount: Int { max(1, sysconf(Int32(_SC_NPROCESSORS_ONLN))) }
+    /// The number of CPUs that this process can use: the minimum of the online CPUs, the affinity mask (which
+    /// reflects a cpuset) and the cgroup CPU quota. The JVM's `availableProcessors` follows the same rule.
+    public static var processorCount: Int {
+        let limits = [
+            sysconf(Int32(_SC_NPROCESSORS_ONLN)), Int(martlet_affinity_count()),
+            CgroupCPULimit.current ?? 0,
+        ]
+        return limits.filter { $0 > 0 }.min() ?? 1
+    }
 
     /// The machine's name, as others may know it.
     public static var hostName: String {

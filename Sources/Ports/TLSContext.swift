@@ -24,6 +24,9 @@ public protocol TLSContext: AnyObject, Sendable {
     /// The subject of its own certificate, as `Connection.peerSubject`; nil without one.
     var subject: String? { get }
 
+    /// Describes the parts of the current settings that are unsupported and ignored.
+    var warnings: [String] { get }
+
     /// Has connections that begin from now on use `settings`; those that stand go on as they are. Stores are read anew
     /// even if the settings are the same. What cannot be used, or shows another name than before, is refused. From any
     /// thread.
@@ -33,6 +36,10 @@ public protocol TLSContext: AnyObject, Sendable {
     ///   - done: runs on a thread that may wait.
     func renew(
         _ settings: TLSSettings, isTrial: Bool, done: @escaping @Sendable (TLSRenewal) -> Void)
+}
+
+extension TLSContext {
+    public var warnings: [String] { [] }
 }
 
 extension Transport {

@@ -168,6 +168,13 @@ public struct SocketOptions: Sendable {
     public var connectTimeout: Duration
     /// From when on a listener closes new connections at once; nil: it takes descriptors to the last.
     public var refusesFrom: DescriptorSupply?
+    /// While this closure returns true, a listener accepts connections until `DescriptorSupply.noneForConnections`,
+    /// regardless of `refusesFrom`. Runs on the listener's first loop.
+    public var usesDescriptorReserve: (@Sendable () -> Bool)?
+    /// Called on the listener's first loop for each connection that is closed for lack of descriptors.
+    public var connectionRejected: (@Sendable () -> Void)?
+    /// Whether a listener on `0.0.0.0` or `::` accepts both IPv4 and IPv6, as a Java server socket does.
+    public var wildcardIsDualStack = true
 
     public init(
         framing: Framing, tls: (any TLSContext)? = nil, sendBufferBytes: Int = 0,
@@ -212,4 +219,19 @@ public protocol Transport: AnyObject, Sendable {
 
     /// Reads keys and certificates for encrypted streams; may wait for a disk.
     func makeTLSContext(_ settings: TLSSettings) throws(TLSError) -> any TLSContext
+
+    /// Resolves a host name or address literal to addresses in the format of `Connection.peer`, without the port.
+    /// Blocks while the name server responds.
+    func addresses(of host: String) throws(NetworkError) -> [String]
+
+    /// How scarce descriptors are for new connections.
+    var descriptorSupply: DescriptorSupply { get }
+}
+
+extension Transport {
+    /// In a network without a resolver, each name is its own address.
+    public func addresses(of host: String) throws(NetworkError) -> [String] { [host] }
+
+    /// A network without descriptors never runs short of them.
+    public var descriptorSupply: DescriptorSupply { .ample }
 }

@@ -2,6 +2,7 @@ internal import Client
 internal import Configuration
 internal import LogStorage
 internal import Model
+internal import Networking
 internal import Platform
 
 /// `add-controller` and `remove-controller` (KIP-853).
@@ -50,7 +51,7 @@ extension MetadataQuorum {
         }
         let node: NodeConfiguration
         do {
-            node = try NodeConfiguration.parse(properties, hostName: HostProcess.hostName)
+            node = try NodeConfiguration.parse(properties, hostName: LocalHost.canonicalName)
         } catch {
             throw .failed("\(path): \(error.description)")
         }

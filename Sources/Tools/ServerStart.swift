@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Networking
 internal import Platform
 
 /// `kafka-server-start`: a node. In the foreground it is the door's business (see `Tools.serverWords`);
@@ -60,7 +61,7 @@ enum ServerStart: Tool {
         do {
             for setting in overrides { try properties.override(setting) }
             properties = try JavaOptions.fill(try PropertyVariables.fill(properties))
-            _ = try NodeConfiguration.parse(properties, hostName: HostProcess.hostName)
+            _ = try NodeConfiguration.parse(properties, hostName: LocalHost.canonicalName)
         } catch {
             throw .failed("\(file): \(error)")
         }

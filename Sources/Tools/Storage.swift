@@ -3,6 +3,7 @@ internal import InternalRecords
 internal import LogStorage
 internal import Metadata
 internal import Model
+internal import Networking
 internal import Platform
 internal import Ports
 
@@ -70,7 +71,7 @@ enum Storage: Tool {
         let properties = try host.nodeProperties(ofFile: path)
         do {
             return try NodeConfiguration.parse(
-                properties, hostName: HostProcess.hostName, isComplete: false)
+                properties, hostName: LocalHost.canonicalName, isComplete: false)
         } catch {
             throw .failed("\(path): \(error.description)")
         }

@@ -25,7 +25,10 @@ extension ToolHost {
         do {
             let settings = try TLSSettings { properties[$0] }
             // Tried here, for a client would try again and again.
-            _ = try LinuxTransport().makeTLSContext(settings)
+            let context = try LinuxTransport().makeTLSContext(settings)
+            for warning in TLSSettings.warnings(reading: { properties[$0] }) + context.warnings {
+                output.error("Warning: \(warning)")
+            }
             return settings
         } catch {
             throw .failed("\(error)")

@@ -20,7 +20,7 @@ enum ServerStart {
         let configuration: NodeConfiguration
         do {
             configuration = try NodeConfiguration.parse(
-                properties, hostName: HostProcess.hostName)
+                properties, hostName: LocalHost.canonicalName)
         } catch {
             for problem in error.problems { complain("\(problem)") }
             return 1

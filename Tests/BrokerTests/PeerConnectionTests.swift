@@ -13,6 +13,7 @@ struct PeerConnectionTests {
     private final class Server {
         var offered: [(ApiKey, ClosedRange<Int16>)]
         var questionMax: Int16 = 4
+        var identity: NodeIdentity?
         private(set) var asked: [String] = []
 
         init(_ offered: [(ApiKey, ClosedRange<Int16>)]) { self.offered = offered }
@@ -43,6 +44,7 @@ struct PeerConnectionTests {
                 shown.maxVersion = range.upperBound
                 return shown
             }
+            response.unknownTaggedFields = identity.map { [$0.field] } ?? []
             guard version <= questionMax else {
                 response.errorCode = .unsupportedVersion
                 return try encodeResponse(response, version: 0, correlationID: correlationID)
@@ -62,7 +64,8 @@ struct PeerConnectionTests {
         self.server = server
         network.servers[9092] = { frame, reply in server.answer(frame, reply) }
         connection = PeerConnection(
-            host: "localhost", port: 9092, clientID: "test", loop: loop, transport: network)
+            host: "localhost", port: 9092, clientID: "test", loop: loop, transport: network,
+            security: PeerSecurity(clusterID: "ours").expecting(BrokerID(2)))
     }
 
     private func ask<Request: RequestMessage>(
@@ -84,6 +87,19 @@ struct PeerConnectionTests {
         #expect(
             server.asked == ["ApiVersions v4", "AllocateProducerIds v0", "AllocateProducerIds v0"])
         #expect(connection.isOpen)
+    }
+
+    @Test func `no request is sent to the wrong node or cluster, and the next request reconnects`()
+    {
+        server.identity = NodeIdentity(nodeID: BrokerID(3), clusterID: "ours")
+        #expect(
+            ask(AllocateProducerIdsRequest(), 0...0)
+                == .wrongPeer(.node(expected: BrokerID(2), found: BrokerID(3))))
+        server.identity = NodeIdentity(nodeID: BrokerID(2), clusterID: "theirs")
+        #expect(ask(AllocateProducerIdsRequest(), 0...0) == .wrongPeer(.cluster))
+        #expect(server.asked == ["ApiVersions v4", "ApiVersions v4"])
+        server.identity = NodeIdentity(nodeID: BrokerID(2), clusterID: "ours")
+        #expect(ask(AllocateProducerIdsRequest(), 0...0) == nil)
     }
 
     @Test func `asks in an older version if the other side is older`() {

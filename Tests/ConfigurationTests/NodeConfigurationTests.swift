@@ -52,7 +52,9 @@ struct NodeConfigurationTests {
         #expect(node.brokerListeners.map(\.description) == ["PLAINTEXT://:9092"])
         #expect(node.advertisedListeners.map(\.description) == ["PLAINTEXT://localhost:9092"])
         #expect(node.controllerListeners.map(\.port) == [9093])
-        #expect(node.advertisedControllerListeners.map(\.description) == ["CONTROLLER://here:9093"])
+        #expect(
+            node.advertisedControllerListeners.map(\.description) == ["CONTROLLER://localhost:9093"]
+        )
         #expect(node.interBrokerListener == "PLAINTEXT")
         #expect(node.staticVoters.map(\.id.rawValue) == [1, 2, 3])
         #expect(node.logDirectories == ["/data/a", "/data/b"])
@@ -141,6 +143,47 @@ struct NodeConfigurationTests {
                 == ["listeners"])
     }
 
+    @Test(arguments: ["", "0.0.0.0", "[::]", "::", "[0:0:0:0:0:0:0:0]"])
+    func `a wildcard controller listener advertises the node's voter address`(host: String) throws {
+        let node = try parse(
+            "listeners=PLAINTEXT://:9092,OTHER://\(host):9094,CONTROLLER://\(host):9093",
+            "controller.listener.names=CONTROLLER,OTHER", "-advertised.listeners",
+            "controller.quorum.voters=1@CONTROLLER://kafka-1.brokers:19093")
+        #expect(node.advertisedListeners.map(\.description) == ["PLAINTEXT://here:9092"])
+        #expect(
+            node.advertisedControllerListeners.map(\.description)
+                == ["CONTROLLER://kafka-1.brokers:19093", "OTHER://here:9094"])
+    }
+
+    @Test func `an explicit controller address takes precedence over the voter address`() throws {
+        let bound = try parse("listeners=PLAINTEXT://:9092,CONTROLLER://fd00::7:9093")
+        #expect(bound.advertisedControllerListeners.map(\.host) == ["fd00::7"])
+        let advertised = try parse("advertised.listeners=PLAINTEXT://a:9092,CONTROLLER://b:1")
+        #expect(advertised.advertisedControllerListeners.map(\.host) == ["b"])
+        for wrong in ["CONTROLLER://0.0.0.0:9093", "PLAINTEXT://b:9092"] {
+            #expect(
+                try refusals("advertised.listeners=PLAINTEXT://a:9092," + wrong) == [
+                    "advertised.listeners"
+                ])
+        }
+    }
+
+    @Test func `a node ignores advertised listeners of a role that it does not have`() throws {
+        let controller = try parse("process.roles=controller", "listeners=CONTROLLER://:9093")
+        #expect(controller.advertisedListeners.isEmpty)
+        let broker = try parse(
+            "process.roles=broker", "node.id=7", "listeners=PLAINTEXT://:9092",
+            "advertised.listeners=PLAINTEXT://a:9092,CONTROLLER://a:9093")
+        #expect(broker.advertisedControllerListeners.isEmpty)
+    }
+
+    @Test func `an advertised port 0 becomes the bound port`() throws {
+        let node = try parse("advertised.listeners=PLAINTEXT://a:0")
+            .advertising(boundPorts: ["PLAINTEXT": 4711, "CONTROLLER": 4712])
+        #expect(node.advertisedListeners.map(\.port) == [4711])
+        #expect(node.advertisedControllerListeners.map(\.port) == [9093])
+    }
+
     @Test func `lets one port serve both address families`() throws {
         let node = try parse(
             "listeners=PLAINTEXT://127.0.0.1:9092,SIX://[::1]:9092,CONTROLLER://:9093",
@@ -205,7 +248,11 @@ struct NodeConfigurationTests {
     @Test func `has limits of connections for single addresses`() throws {
         let node = try parse("max.connections.per.ip.overrides=127.0.0.1:6, [::1]:0,fe80::1:3")
         #expect(node.connectionsMaxByAddress == ["127.0.0.1": 6, "::1": 0, "fe80::1": 3])
-        for wrong in ["localhost:3", "127.0.0.1", "127.0.0.1:many", "127.0.0.1:-1", ":4"] {
+        #expect(
+            try parse("max.connections.per.ip.overrides=gateway:3").connectionsMaxByAddress == [
+                "gateway": 3
+            ])
+        for wrong in ["a b:3", "127.0.0.1", "127.0.0.1:many", "127.0.0.1:-1", ":4"] {
             #expect(
                 try refusals("max.connections.per.ip.overrides=" + wrong)
                     == ["max.connections.per.ip.overrides"])

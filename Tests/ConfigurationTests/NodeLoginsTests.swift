@@ -56,10 +56,16 @@ struct NodeLoginsTests {
         #expect(node.settings.text(name, of: "SASL", by: .scram(.sha512)) == "0")
     }
 
+    @Test func `unsupported SASL mechanisms beside supported ones cause a warning`() throws {
+        let node = try parse(["sasl.enabled.mechanisms=PLAIN,GSSAPI"]).get()
+        #expect(node.settings.mechanisms(of: "SASL") == [.plain])
+        #expect(node.warnings.contains { $0.reason.contains("ignores GSSAPI") })
+    }
+
     @Test func `is refused for mechanisms that are not served, the default among them`() throws {
         #expect(try refusals("-sasl.enabled.mechanisms") == ["sasl.enabled.mechanisms"])
         #expect(
-            try refusals("sasl.enabled.mechanisms=PLAIN,GSSAPI") == ["sasl.enabled.mechanisms"])
+            try refusals("sasl.enabled.mechanisms=GSSAPI,OTHER") == ["sasl.enabled.mechanisms"])
         #expect(
             try refusals("-sasl.mechanism.inter.broker.protocol")
                 == ["sasl.mechanism.inter.broker.protocol"])

@@ -13,6 +13,15 @@ struct TLSSettingsTests {
         return nil
     }
 
+    @Test func `obsolete protocol versions are ignored with a warning`() throws {
+        let values = ["ssl.enabled.protocols": "TLSv1.2,TLSv1.1,TLSv1", "ssl.protocol": "SSL"]
+        #expect(try settings(values).versions == [.tls12])
+        let warnings = TLSSettings.warnings { values[$0] }
+        #expect(warnings.count == 2)
+        #expect(warnings.first?.contains("TLSv1.1, TLSv1.") == true)
+        #expect(TLSSettings.warnings { _ in nil }.isEmpty)
+    }
+
     @Test func `is read from Kafka's settings`() throws {
         let standard = try settings([:])
         #expect(standard.keys == nil)
@@ -66,8 +75,8 @@ struct TLSSettingsTests {
             (["ssl.truststore.certificates": "ROOT"], "ssl.truststore.certificates"),
             (["ssl.truststore.password": "a"], "ssl.truststore.location"),
             (["ssl.client.auth": "maybe"], "ssl.client.auth"),
-            (["ssl.enabled.protocols": "TLSv1,TLSv1.2"], "ssl.enabled.protocols"),
-            (["ssl.protocol": "SSLv3"], "ssl.protocol"),
+            (["ssl.enabled.protocols": "TLSv1,TLSv1.1"], "ssl.enabled.protocols"),
+            (["ssl.protocol": "QUIC"], "ssl.protocol"),
             (["ssl.engine.factory.class": "com.example.Engines"], "ssl.engine.factory.class"),
             (
                 ["ssl.endpoint.identification.algorithm": "ldap"],

@@ -37,6 +37,32 @@ struct ConnectingTests {
         #expect(try recorder.events.take() == .closed(.closedByPeer))
     }
 
+    @Test(arguments: ["", "0.0.0.0", "::"], ["127.0.0.1", "::1"])
+    func `a wildcard listener accepts both families and reports IPv4 peers as IPv4`(
+        wildcard: String, host: String
+    ) throws {
+        let server = try Server(host: wildcard)
+        let (client, _) = try server.connect(host: host)
+        let (accepted, _) = try server.accepted.take()
+        let peer = try server.loops[0].run { accepted.connection.peer }
+        #expect(peer.hasPrefix(host == "::1" ? "[::1]:" : "127.0.0.1:"))
+        withExtendedLifetime(client) {}
+    }
+
+    @Test func `the addresses of a name rotate after failures`() throws {
+        let addresses = try ["10.0.0.1", "::1", "10.0.0.2"].flatMap {
+            try Resolver.addresses(of: $0, port: 1, .numeric, operation: "connect")
+        }
+        let failed = FailedAddresses()
+        var tried: [String?] = []
+        for _ in 0..<5 {
+            let first = failed.ordered(addresses)[0]
+            tried.append(first.host)
+            failed.recordFailure(of: first.text)
+        }
+        #expect(tried == ["10.0.0.1", "::1", "10.0.0.2", "10.0.0.1", "::1"])
+    }
+
     @Test func `is told of a refusal`() throws {
         let server = try Server()
         let closed = try Server().port

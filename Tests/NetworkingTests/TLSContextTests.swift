@@ -89,6 +89,16 @@ struct TLSContextTests {
         #expect(fault(settings).contains("TLS_NOTHING"))
     }
 
+    @Test func `unsupported cipher suites are ignored with a warning`() throws {
+        var settings = certificates.settings(try certificates.make("node"))
+        settings.cipherSuites = [
+            "TLS_NOTHING", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
+            "TLS_EMPTY_RENEGOTIATION_INFO_SCSV", "SSL_RSA_WITH_3DES_EDE_CBC_SHA",
+        ]
+        let warning = try #require(try context(settings).warnings.first)
+        #expect(warning.contains("TLS_NOTHING, SSL_RSA_WITH_3DES_EDE_CBC_SHA."))
+    }
+
     @Test func `are renewed for connections to come, under the same name`() throws {
         let names = "DNS:localhost,IP:127.0.0.1"
         let settings = certificates.settings(try certificates.make("node", names: names))

@@ -200,7 +200,8 @@ final class ReplicaFetcher {
         connection = PeerConnection(
             host: endpoint.host, port: endpoint.port,
             clientID: "broker-\(shard.nodeID.rawValue)-fetcher-\(shard.index)", loop: shard.loop,
-            transport: shard.node.world.transport, security: shard.node.securityAmongBrokers,
+            transport: shard.node.world.transport,
+            security: shard.node.securityAmongBrokers.expecting(leader),
             receiveBufferBytes: shard.node.fetching.receiveBufferBytes)
         return connection
     }

@@ -38,7 +38,14 @@ enum ApiVersionsHandler {
                 name: request.clientSoftwareName, version: request.clientSoftwareVersion)
         }
         scope.connection?.identity.login?.versionsTold()
-        exchange.respond(response(scope, table))
+        var response = Self.response(scope, table)
+        if request.clientSoftwareName == PeerVersions.softwareName {
+            let node = scope.shard.node
+            let identity = NodeIdentity(
+                nodeID: node.configuration.nodeID, clusterID: node.clusterID)
+            response.unknownTaggedFields = [identity.field]
+        }
+        exchange.respond(response)
     }
 
     private static func response(_ scope: RequestScope, _ table: APITable) -> ApiVersionsResponse {

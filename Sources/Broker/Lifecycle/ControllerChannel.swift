@@ -106,7 +106,7 @@ final class ControllerChannel {
         guard let controller else { return nil }
         let made = PeerConnection(
             host: controller.endpoint.host, port: controller.endpoint.port, clientID: clientID,
-            loop: loop, transport: transport, security: security)
+            loop: loop, transport: transport, security: security.expecting(controller.id))
         made.disconnected = { [weak self] reason in self?.disconnected?(reason) }
         made.negotiated = { [weak self] versions in self?.negotiated?(versions) }
         connection = made

@@ -34,7 +34,7 @@ final class ControllerEnrollment {
         var request = ControllerRegistrationRequest()
         request.controllerID = node.configuration.nodeID.rawValue
         request.incarnationID = incarnationID
-        request.listeners = node.configuration.advertisedControllerListeners.map {
+        request.listeners = node.boundConfiguration.advertisedControllerListeners.map {
             var listener = ControllerRegistrationRequest.Listener()
             listener.name = $0.listener
             listener.host = $0.host

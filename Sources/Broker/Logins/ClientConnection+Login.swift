@@ -17,6 +17,8 @@ struct ClientIdentity {
     var isByToken = false
     /// What ApiVersions told of its program (KIP-511).
     var software = ClientSoftware.unknown
+    /// False for a connection that was accepted over the limit (`ProvisionalConnections`).
+    var countsTowardsLimit = true
 }
 
 /// The login of a client, in front of all its requests.

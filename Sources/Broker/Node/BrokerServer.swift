@@ -8,6 +8,7 @@ internal import Model
 public import Ports
 internal import Raft
 internal import Replication
+internal import Synchronization
 public import Telemetry
 
 /// Why a node cannot start, in words that name the thing and the remedy.
@@ -145,7 +146,7 @@ public final class BrokerServer: Sendable {
         _ node: Node, _ storage: NodeStorage, _ shards: [LoopBound<Shard>],
         _ brokerStorage: BrokerStorage
     ) throws(StartError) -> ClusterLink {
-        let configuration = node.configuration
+        let configuration = node.boundConfiguration
         let store = storage.metadata
         let quorum: RaftDriver
         do throws(MetadataStoreError) {
@@ -258,7 +259,7 @@ public final class BrokerServer: Sendable {
         _ shards: [LoopBound<Shard>], _ table: APITable
     ) throws(NetworkError) -> any Listener {
         let settings = node.configuration.settings
-        let options = SocketOptions(
+        var options = SocketOptions(
             framing: .lengthPrefixed(limit: node.configuration.requestMaxBytes),
             tls: node.security.tls(of: endpoint.listener),
             sendBufferBytes: settings.int("socket.send.buffer.bytes"),
@@ -267,7 +268,15 @@ public final class BrokerServer: Sendable {
             idleLimit: node.configuration.connectionsMaxIdle,
             refusesFrom: node.configuration.limitsConnections(to: context)
                 ? .noneForClients : .noneForConnections)
-        return try node.world.transport.listen(
+        options.usesDescriptorReserve = { shards[0].take().expectsBrokers(on: context) }
+        options.connectionRejected = {
+            shards[0].take().metrics.network.listener(context.name).connectionRefused(.descriptors)
+        }
+        // Two listeners may share a port if each has an address family of its own (KIP-797).
+        let endpoints = node.configuration.brokerListeners + node.configuration.controllerListeners
+        options.wildcardIsDualStack =
+            endpoint.port == 0 || endpoints.count { $0.port == endpoint.port } == 1
+        let listener = try node.world.transport.listen(
             host: endpoint.host, port: endpoint.port, options: options,
             loops: node.world.dataLoops
         ) { connection in
@@ -276,17 +285,14 @@ public final class BrokerServer: Sendable {
             }
             // Before it has caught up a broker would show clients an empty cluster.
             guard context.kind == .controller || node.isOpen else { return nil }
-            let address = PeerAddress.host(of: connection.peer)
-            if let cause = home.take().refusal(ofConnectionFrom: address, by: context) {
-                home.take().metrics.network.listener(context.name).connectionRefused()
-                node.log.write(
-                    .warn, "connectionRefused", peer: address,
-                    ["peer": connection.peer, "listener": context.name, "cause": cause])
-                return nil
-            }
-            let server = RequestServer(listener: context, shard: home.take(), table: table)
-            return ClientConnection(server: server, connection: connection)
+            return home.take().admit(connection, to: context, table: table)
         }
+        node.boundPorts.withLock { $0[endpoint.listener] = listener.port }
+        if endpoint.port == 0 {
+            node.log.info(
+                "portAssigned", ["listener": endpoint.listener, "port": Int(listener.port)])
+        }
+        return listener
     }
 
     private static func explain(_ error: NetworkError) -> String {

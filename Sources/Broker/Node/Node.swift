@@ -24,6 +24,10 @@ public final class Node: Sendable {
     let shareSessions: ShareSessionKeeper
     /// Connections of clients, and of nodes that come by the same listener, and how many there may be.
     let connections: ConnectionLimit
+    /// The limit of open file descriptors at startup.
+    let descriptorLimit: Int
+    /// The ports that the listeners have bound, by listener name. Written only during startup.
+    let boundPorts = Mutex<[String: UInt16]>([:])
     /// Bytes of clients' requests in memory.
     let requestBudget: RequestBudget
     /// What is on its way, as much again.
@@ -75,7 +79,8 @@ public final class Node: Sendable {
             threads: configuration.settings.int("group.coordinator.background.threads"))
         connections = ConnectionLimit(
             max: configuration.connectionsMax, perAddress: configuration.connectionsMaxPerAddress,
-            exceptions: configuration.connectionsMaxByAddress)
+            exceptions: Self.connectionOverrides(configuration, world.transport, log))
+        descriptorLimit = facts().map { Int(clamping: $0.openFilesMax) } ?? .max
         let bytesMax = configuration.settings.int("queued.max.request.bytes")
         requestBudget = RequestBudget(
             limit: bytesMax > 0
@@ -86,6 +91,11 @@ public final class Node: Sendable {
         fetchSessionSlots = configuration.settings.int("max.incremental.fetch.session.cache.slots")
         shareSessions = ShareSessionKeeper(
             countMax: configuration.settings.int("group.share.max.share.sessions"))
+    }
+
+    /// The configuration with each advertised port 0 replaced by the bound port.
+    var boundConfiguration: NodeConfiguration {
+        configuration.advertising(boundPorts: boundPorts.withLock { $0 })
     }
 
     var state: Life {

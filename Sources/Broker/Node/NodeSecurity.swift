@@ -3,6 +3,7 @@ internal import Model
 internal import Ports
 internal import Security
 internal import Telemetry
+internal import WireMessages
 
 /// What protects a node's connections, by the name of the listener: those to its own listeners, and its own to other
 /// nodes' listeners of that name.
@@ -22,7 +23,9 @@ final class NodeSecurity: Sendable {
         where security.isEncrypted {
             do {
                 let settings = try configuration.tlsSettings(of: listener)
-                contexts[listener] = try transport.makeTLSContext(settings)
+                let context = try transport.makeTLSContext(settings)
+                contexts[listener] = context
+                Self.logIgnored(configuration.settings, context, listener, log)
                 mappings[listener] = try PrincipalMapping(
                     configuration.settings.text("ssl.principal.mapping.rules", of: listener) ?? "")
             } catch {
@@ -34,6 +37,15 @@ final class NodeSecurity: Sendable {
         self.mappings = mappings
         self.log = log
         try checkOwnRights()
+    }
+
+    private static func logIgnored(
+        _ settings: BrokerSettings, _ context: any TLSContext, _ listener: String, _ log: Log
+    ) {
+        let versions = TLSSettings.warnings { settings.text($0, of: listener) }
+        for warning in versions + context.warnings {
+            log.warn("configuration", ["listener": listener, "warning": warning])
+        }
     }
 
     /// Encrypts the streams of a listener; nil where they are plaintext.
@@ -76,7 +88,9 @@ final class NodeSecurity: Sendable {
                 context.renew(wanted, isTrial: false) { outcome in
                     switch outcome {
                     case .unchanged: break
-                    case .renewed: log.info("certificatesRenewed", ["listener": listener])
+                    case .renewed:
+                        log.info("certificatesRenewed", ["listener": listener])
+                        Self.logIgnored(settings, context, listener, log)
                     case .refused(let error): Self.tell(error, listener, log)
                     }
                 }
@@ -128,14 +142,44 @@ struct PeerSecurity: Sendable {
     /// Logs in; nil where nobody asks who comes.
     let login: NodeLogin?
     private let log: Log?
+    /// The identity that the peer must report. Nil matches any value.
+    private let clusterID: String?
+    private var nodeID: BrokerID?
 
-    init(tls: (any TLSContext)? = nil, login: NodeLogin? = nil, log: Log? = nil) {
+    init(
+        tls: (any TLSContext)? = nil, login: NodeLogin? = nil, log: Log? = nil,
+        clusterID: String? = nil
+    ) {
+        self.clusterID = clusterID
         self.tls = tls
         self.login = login
         self.log = log
     }
 
     static let none = PeerSecurity()
+
+    /// Returns a copy that accepts only the node `id` as the peer.
+    func expecting(_ id: BrokerID) -> PeerSecurity {
+        var copy = self
+        copy.nodeID = id
+        return copy
+    }
+
+    /// Returns and logs the mismatch if a connection reached another node or cluster than the expected one.
+    func verify(_ identity: NodeIdentity?, host: String, port: UInt16) -> NodeIdentity.Mismatch? {
+        guard let mismatch = identity?.mismatch(nodeID: nodeID, clusterID: clusterID) else {
+            return nil
+        }
+        let address = HostAndPort(host: host, port: port).description
+        log?.write(
+            .warn, "wrongPeer", peer: address,
+            [
+                "peer": address, "cause": mismatch.description,
+                "remedy": "The node reconnects. If this persists, check DNS, "
+                    + "advertised.listeners and controller.quorum.voters.",
+            ])
+        return mismatch
+    }
 
     /// A connection has ended: whoever asks by it tries again and again, so that nobody else would say why nodes do not
     /// find together.
@@ -158,6 +202,8 @@ extension Node {
     }
 
     private func peerSecurity(by listener: String) -> PeerSecurity {
-        PeerSecurity(tls: security.tls(of: listener), login: logins.own(on: listener), log: log)
+        PeerSecurity(
+            tls: security.tls(of: listener), login: logins.own(on: listener), log: log,
+            clusterID: clusterID)
     }
 }

@@ -69,7 +69,7 @@ final class ListenerMetrics {
     private let created: Counter
     private let closed: Counter
     private let refusedFrames: Counter
-    private let refused: Counter
+    private let refused: [ConnectionRejection: Counter]
     private let logins: Counter
     private let loginsFailed: Counter
     private let renewals: Counter
@@ -81,7 +81,10 @@ final class ListenerMetrics {
         created = registry.counter(Catalogue.connectionsCreated, name)
         closed = registry.counter(Catalogue.connectionsClosed, name)
         refusedFrames = registry.counter(Catalogue.framesRefused, name)
-        refused = registry.counter(Catalogue.connectionsRefused, name)
+        refused = Dictionary(
+            uniqueKeysWithValues: ConnectionRejection.allCases.map {
+                ($0, registry.counter(Catalogue.connectionsRefused, name, $0.rawValue))
+            })
         logins = registry.counter(Catalogue.logins, name)
         loginsFailed = registry.counter(Catalogue.loginsFailed, name)
         renewals = registry.counter(Catalogue.loginRenewals, name)
@@ -100,7 +103,7 @@ final class ListenerMetrics {
     }
 
     func requestRefused() { refusedFrames.add() }
-    func connectionRefused() { refused.add() }
+    func connectionRefused(_ reason: ConnectionRejection) { refused[reason]?.add() }
     func loginSucceeded(isRenewal: Bool) { (isRenewal ? renewals : logins).add() }
     func loginFailed(isRenewal: Bool) { (isRenewal ? renewalsFailed : loginsFailed).add() }
     func sessionExpired() { sessionsExpired.add() }

@@ -84,6 +84,8 @@ final class Shard {
     /// What members of share groups have of the partitions that are led here.
     private(set) lazy var shares = ShardShares(self)
     private(set) lazy var descriptors = DescriptorRelief(self)
+    private(set) lazy var provisionalConnections = ProvisionalConnections(
+        loop: loop, descriptorLimit: node.descriptorLimit, loopCount: node.world.dataLoops.count)
     /// Those that are under way.
     var rounds: Set<Round> = []
     /// Producers of which a batch was refused for a moment.

@@ -27,7 +27,7 @@ final class BrokerChannels {
             host: endpoint.host, port: endpoint.port,
             clientID: "broker-\(shard.nodeID.rawValue)-\(purpose)-\(shard.index)",
             loop: shard.loop, transport: shard.node.world.transport,
-            security: shard.node.securityAmongBrokers)
+            security: shard.node.securityAmongBrokers.expecting(id))
         open[id] = made
         return made
     }

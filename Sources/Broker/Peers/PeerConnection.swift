@@ -15,6 +15,8 @@ enum PeerError: Error, Equatable {
     case unsupportedVersion(ApiKey)
     /// The other node does not let this one in.
     case notLoggedIn(LoginFailure)
+    /// The address leads to another node or cluster than the expected one.
+    case wrongPeer(NodeIdentity.Mismatch)
     /// `inFlightMax` requests wait already.
     case tooManyRequests
 }
@@ -258,6 +260,12 @@ extension PeerConnection: ConnectionHandler {
     private func answered(_ answer: PeerVersions.Answer, on connection: any Connection) {
         switch answer {
         case .versions(let offered):
+            if let mismatch = security.verify(offered.identity, host: host, port: port) {
+                // The next request resolves the name again.
+                abandon(.wrongPeer(mismatch))
+                disconnected?(.closedLocally)
+                return
+            }
             guard security.login == nil else { return logIn(on: connection, offered) }
             opened(connection, offered)
         case .askAgain(let version): ask(connection, version)
@@ -267,6 +275,8 @@ extension PeerConnection: ConnectionHandler {
 
     private func opened(_ connection: any Connection, _ offered: PeerVersions) {
         state = .open(connection, offered)
+        // A response holds at least one whole batch, and only the leader's settings limit the size of a batch.
+        connection.setFrameLimit(Int(Int32.max))
         negotiated?(offered)
         sendWaiting(on: connection, offered)
     }

@@ -7,8 +7,11 @@ internal import WireMessages
 /// different builds, so nothing is sent in a version that the other side has not offered.
 struct PeerVersions: Hashable, Sendable {
     private var offered: [ApiKey: ClosedRange<Int16>] = [:]
+    /// Nil if the peer does not report its identity.
+    let identity: NodeIdentity?
 
     init(_ answer: ApiVersionsResponse) {
+        identity = NodeIdentity(in: answer.unknownTaggedFields)
         offered.reserveCapacity(answer.apiKeys.count)
         for api in answer.apiKeys where api.minVersion <= api.maxVersion {
             offered[ApiKey(rawValue: api.apiKey)] = api.minVersion...api.maxVersion

@@ -75,6 +75,9 @@ extension RaftDriver {
                 self.leaderContact.heard(from: id)
             }
             guard case .success(let answer) = result, let response = translate(answer) else {
+                if case .failure(.wrongPeer(.cluster)) = result {
+                    self.noteCluster(of: way, .inconsistentClusterId)
+                }
                 self.handle { raft, now, effects in raft.requestFailed(id, now: now, &effects) }
                 return
             }
@@ -108,10 +111,12 @@ extension RaftDriver {
             known.disconnected = nil
             known.close()
         }
+        var security = node.securityToControllers
+        if case .replica(let id) = peer { security = security.expecting(id) }
         let made = PeerConnection(
             host: address.host, port: address.port,
             clientID: "raft-client-\(node.configuration.nodeID.rawValue)", loop: loop,
-            transport: node.world.transport, security: node.securityToControllers)
+            transport: node.world.transport, security: security)
         made.disconnected = { [weak self] reason in
             // A broken connection is a hint that its node is gone; one closed here is none.
             guard reason != .closedLocally, let self else { return }

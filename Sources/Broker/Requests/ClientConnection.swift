@@ -43,7 +43,18 @@ final class ClientConnection: ConnectionHandler {
     private var isInLine = false
     /// Whether it is another node's, as its requests tell; nil until more has come than the question with which nodes
     /// begin.
-    var isNodes: Bool?
+    var isNodes: Bool? {
+        didSet {
+            guard let provisionalPool else { return }
+            if isNodes == true {
+                provisionalPool.remove(self)
+            } else {
+                provisionalPool.reject(self)
+            }
+        }
+    }
+    /// Set while the connection exceeds a limit and has not yet proven to be a broker's.
+    weak var provisionalPool: ProvisionalConnections?
     /// The client has used up its quota until then.
     private var mutedUntil = Instant.zero
     /// Requests that have been read and not begun.
@@ -155,6 +166,7 @@ final class ClientConnection: ConnectionHandler {
     }
 
     private func begin(_ frame: SharedBytes) {
+        guard provisionalPool?.allows(frame, on: self) != false else { return }
         guard identity.login == nil || admits(frame) else { return }
         let slot = firstSlot + UInt64(slots.count)
         slots.append(nil)
@@ -288,6 +300,7 @@ final class ClientConnection: ConnectionHandler {
         isClosed = true
         slots = []
         held = []
+        provisionalPool?.remove(self)
         arrivalEnded()
         makeWay()
         parkedFetches = []

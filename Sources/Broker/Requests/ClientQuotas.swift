@@ -98,17 +98,20 @@ extension Shard {
 
     /// Why a connection may not stay; nil if it may, and is counted where it counts. Controllers are not bounded by
     /// quotas.
-    func refusal(ofConnectionFrom address: String, by listener: ListenerContext) -> String? {
+    func refusal(ofConnectionFrom address: String, by listener: ListenerContext)
+        -> ConnectionRejection?
+    {
         if listener.kind == .broker, image.hasQuotas,
-            let rate = image.quota(.connectionCreationRate, address: address),
+            let rate = image.quota(
+                .connectionCreationRate, address: address, alias: PeerAddress.ruleHost(of: address)),
             !node.clientQuotas.takeOne(
                 of: .init(limit: .connectionCreationRate, address: address), rate: rate,
                 seconds: quotaSeconds, at: loop.now)
         {
-            return "connection_creation_rate"
+            return .creationRate
         }
         guard node.configuration.limitsConnections(to: listener) else { return nil }
-        return node.connections.admit(address) ? nil : "max.connections or max.connections.per.ip"
+        return node.connections.admit(address) ? nil : .connectionLimit
     }
 }
 

@@ -96,7 +96,9 @@ final class RequestServer {
     }
 
     func connectionClosed(_ connection: ClientConnection, _ reason: CloseReason) {
-        if shard.node.configuration.limitsConnections(to: listener) {
+        if connection.identity.countsTowardsLimit,
+            shard.node.configuration.limitsConnections(to: listener)
+        {
             shard.node.connections.release(PeerAddress.host(of: connection.peer))
         }
         if let broker = connection.heartbeatOf {
@@ -113,7 +115,7 @@ final class RequestServer {
                     "cause": InvalidFrame.guess(length, ofStranger: connection.isStranger),
                 ])
         case .failed(let error) where error.kind == .insecure:
-            connections.connectionRefused()
+            connections.connectionRefused(.tlsHandshake)
             shard.node.log.write(
                 .warn, "notEncrypted", peer: PeerAddress.host(of: connection.peer),
                 ["peer": connection.peer, "listener": listener.name, "cause": error.reason])

@@ -22,7 +22,8 @@ final class ReplicaLines {
         let peer = PeerConnection(
             host: endpoint.host, port: endpoint.port,
             clientID: "broker-\(shard.nodeID.rawValue)-repair-\(shard.index)", loop: shard.loop,
-            transport: shard.node.world.transport, security: shard.node.securityAmongBrokers)
+            transport: shard.node.world.transport,
+            security: shard.node.securityAmongBrokers.expecting(replica))
         peers[replica] = peer
         return peer
     }

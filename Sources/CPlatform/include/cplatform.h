@@ -132,6 +132,8 @@ const char *martlet_error_description(int code);
 /// Raises the soft limit of open descriptors to the hard one and answers with the limit in force.
 int64_t martlet_raise_descriptor_limit(void);
 int64_t martlet_descriptor_limit(void);
+/// The number of CPUs in the calling thread's affinity mask.
+int martlet_affinity_count(void);
 /// Keeps up to `kept` free bytes at the end of each of malloc's heaps, and takes blocks below `large` from heaps.
 void martlet_keep_freed_memory(int kept, int large);
 /// Has malloc's first heap grow by `size` bytes now and later, keep them, and take the first in pages of 2 MiB.

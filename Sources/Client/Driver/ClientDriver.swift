@@ -35,6 +35,10 @@ public final class ClientDriver {
     var goodbyes: [() -> Void] = []
     var wishCount: UInt64 = 0
 
+    /// The limit for the first response on a connection. It detects a server that speaks a text protocol, whose first
+    /// four bytes read as a larger length.
+    private static let firstResponseBytesMax = 512 << 20
+
     /// Made and used on `runtime.loop` only.
     public init(
         _ configuration: ClientConfiguration, producer: ProducerConfiguration? = nil,
@@ -46,7 +50,8 @@ public final class ClientDriver {
             configuration, producer: producer, consumer: consumer, share: share,
             seed: runtime.entropy.next())
         var options = SocketOptions(
-            framing: .lengthPrefixed(limit: configuration.answerBytesMax),
+            framing: .lengthPrefixed(
+                limit: min(configuration.answerBytesMax, Self.firstResponseBytesMax)),
             connectTimeout: configuration.connectTimeout)
         var fault: TLSError?
         if let settings = configuration.tls {
@@ -306,6 +311,7 @@ extension ClientDriver {
         let id: ConnectionID
         weak var driver: ClientDriver?
         var connection: (any Connection)?
+        private var hasReceived = false
 
         init(_ id: ConnectionID, driver: ClientDriver) {
             self.id = id
@@ -315,6 +321,10 @@ extension ClientDriver {
         func connected(_ connection: any Connection) { driver?.connected(id) }
 
         func received(_ frames: [SharedBytes], on connection: any Connection) {
+            if !hasReceived, let driver {
+                hasReceived = true
+                connection.setFrameLimit(driver.core.network.configuration.answerBytesMax)
+            }
             driver?.received(frames, on: id)
         }
 

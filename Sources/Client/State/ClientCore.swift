@@ -164,6 +164,7 @@ extension ClientCore {
             metadata.askFailed(now: now, random: &random)
             return
         }
+        network.clusterID = metadata.clusterID
         network.update(nodes: metadata.nodes, now: now)
         group?.layoutChanged(metadata)
         consumer?.layoutChanged(metadata)

@@ -46,7 +46,8 @@ enum NodeDiagnosis {
             endpoint in
             guard isLocal(endpoint.host) else { return nil }
             let isOpen = node.brokerListeners.contains {
-                $0.listener == endpoint.listener && ($0.host.isEmpty || $0.host == "0.0.0.0")
+                $0.listener == endpoint.listener
+                    && HostAndPort(host: $0.host, port: $0.port).isWildcard
             }
             guard hasRemotePeers || isOpen else { return nil }
             return Finding(

@@ -18,7 +18,7 @@ struct NodeExamination: Sendable {
         let properties = try host.nodeProperties(ofFile: path)
         let node: NodeConfiguration
         do {
-            node = try NodeConfiguration.parse(properties, hostName: HostProcess.hostName)
+            node = try NodeConfiguration.parse(properties, hostName: LocalHost.canonicalName)
         } catch {
             let findings = error.problems.map { problem in
                 Finding(
@@ -155,7 +155,7 @@ struct NodeExamination: Sendable {
             + node.controllerListeners.map({ ($0, true) })
         {
             guard endpoint.port != 0 else { continue }
-            let isWildcard = endpoint.host.isEmpty || endpoint.host == "0.0.0.0"
+            let isWildcard = HostAndPort(host: endpoint.host, port: endpoint.port).isWildcard
             let address = ServerAddress(
                 host: isWildcard ? "127.0.0.1" : endpoint.host, port: endpoint.port)
             let listener = Peer(address, endpoint.listener, isController: isController, of: node)

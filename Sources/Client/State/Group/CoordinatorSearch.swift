@@ -94,6 +94,7 @@ struct CoordinatorSearch: Sendable {
         }
         let isSame = place == .known(BrokerID(found.nodeID))
         place = .known(BrokerID(found.nodeID))
+        network.coordinatorID = BrokerID(found.nodeID)
         network.setCoordinator(
             ServerAddress(host: found.host, port: port), isSame: isSame, now: now)
         return nil

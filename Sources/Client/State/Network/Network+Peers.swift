@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Model
 internal import Wire
+internal import WireMessages
 
 extension Network {
     /// A further link.
@@ -19,7 +20,7 @@ extension Network {
                 drop(index, because: "the node moved to \(node.address)", now: now)
                 links[index].address = node.address
                 links[index].state = .idle(notBefore: now)
-            } else if let index = adoptable(node.address) {
+            } else if let index = adoptable(node.address, as: node.id) {
                 indexByPeer[links[index].peer] = nil
                 let replacement = Link(peer: links[index].peer, address: node.address)
                 links[index].peer = .node(node.id)
@@ -61,10 +62,23 @@ extension Network {
         indexByPeer[.coordinator].map { links[$0].failures > 0 } ?? false
     }
 
-    private func adoptable(_ address: ServerAddress) -> Int? {
+    /// Describes the mismatch if a connection reached another node or cluster than the one that `peer` stands for.
+    func mismatch(of versions: NodeVersions, with peer: Peer) -> String? {
+        let expected: BrokerID?
+        switch peer {
+        case .bootstrap: return nil
+        case .node(let id): expected = id
+        case .coordinator: expected = coordinatorID
+        }
+        return versions.identity?.mismatch(nodeID: expected, clusterID: clusterID)
+            .map { "\($0). Check DNS and advertised.listeners" }
+    }
+
+    private func adoptable(_ address: ServerAddress, as id: BrokerID) -> Int? {
         links.firstIndex { link in
             guard case .bootstrap = link.peer else { return false }
             return link.isReady && link.address == address
+                && mismatch(of: link.versions, with: .node(id)) == nil
         }
     }
 

@@ -21,6 +21,10 @@ struct Network: Sendable {
     /// The wall clock, for credentials that expire.
     var wallTime = Timestamp(0)
 
+    /// The cluster of the latest metadata, and the node of the group coordinator. New connections must reach them.
+    var clusterID: String?
+    var coordinatorID: BrokerID?
+
     var effects: [ClientEffect] = []
     var events: [NetworkEvent] = []
 
@@ -194,6 +198,9 @@ extension Network {
     ) {
         switch ApiVersionsQuestion.read(body, version: version) {
         case .versions(let versions):
+            if let cause = mismatch(of: versions, with: links[index].peer) {
+                return drop(index, because: cause, now: now)
+            }
             links[index].versions = versions
             guard versions[.metadata] != nil || configuration.endpointType == .controllers else {
                 let address = links[index].address.description

@@ -5,10 +5,13 @@ internal import WireMessages
 /// What one node speaks, as its answer to ApiVersions told.
 public struct NodeVersions: Hashable, Sendable {
     private var ranges: [ApiKey: ClosedRange<Int16>] = [:]
+    /// Nil if the node does not report its identity.
+    private(set) var identity: NodeIdentity?
 
     init() {}
 
     init(_ answer: ApiVersionsResponse) {
+        identity = NodeIdentity(in: answer.unknownTaggedFields)
         ranges.reserveCapacity(answer.apiKeys.count)
         for api in answer.apiKeys where api.minVersion <= api.maxVersion {
             ranges[ApiKey(rawValue: api.apiKey)] = api.minVersion...api.maxVersion

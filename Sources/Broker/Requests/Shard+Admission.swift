@@ -1,0 +1,72 @@
+internal import Configuration
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Telemetry
+internal import Wire
+
+extension Shard {
+    /// Applies the connection limits to a new connection. Returns its handler, or nil to close it.
+    func admit(
+        _ connection: any Connection, to listener: ListenerContext, table: APITable
+    ) -> ClientConnection? {
+        func makeHandler() -> ClientConnection {
+            let server = RequestServer(listener: listener, shard: self, table: table)
+            return ClientConnection(server: server, connection: connection)
+        }
+        let mayBeBroker = expectsBrokers(on: listener)
+        let isOnReserve =
+            mayBeBroker && node.configuration.limitsConnections(to: listener)
+            && node.world.transport.descriptorSupply >= .noneForClients
+        let address = PeerAddress.host(of: connection.peer)
+        let cause: ConnectionRejection? =
+            isOnReserve ? .descriptors : refusal(ofConnectionFrom: address, by: listener)
+        guard let rejection = cause else { return makeHandler() }
+        guard mayBeBroker, provisionalConnections.reserveSlot() else {
+            recordRejection(rejection, of: connection.peer, by: listener)
+            return nil
+        }
+        let handler = makeHandler()
+        provisionalConnections.add(
+            handler, reason: rejection, isEncrypted: node.security.tls(of: listener.name) != nil)
+        return handler
+    }
+
+    /// Whether other brokers connect to `listener`.
+    func expectsBrokers(on listener: ListenerContext) -> Bool {
+        listener.kind == .broker && listener.name == node.configuration.interBrokerListener
+            && image.allBrokers.contains { $0.id != nodeID }
+    }
+
+    /// Counts and logs a rejected connection.
+    func recordRejection(
+        _ reason: ConnectionRejection, of peer: String, by listener: ListenerContext
+    ) {
+        metrics.network.listener(listener.name).connectionRefused(reason)
+        node.log.write(
+            .warn, "connectionRefused", peer: PeerAddress.host(of: peer),
+            ["peer": peer, "listener": listener.name, "cause": reason.cause])
+    }
+}
+
+extension Node {
+    /// Resolves `max.connections.per.ip.overrides` to addresses in the format of `Connection.peer`.
+    static func connectionOverrides(
+        _ configuration: NodeConfiguration, _ transport: any Transport, _ log: Log
+    ) -> [String: Int] {
+        var limits: [String: Int] = [:]
+        for (host, limit) in configuration.connectionsMaxByAddress.sorted(by: { $0.key < $1.key }) {
+            do throws(NetworkError) {
+                for address in try transport.addresses(of: host) { limits[address] = limit }
+            } catch {
+                log.warn(
+                    "configuration",
+                    [
+                        "warning": "max.connections.per.ip.overrides: Ignoring \(host), which does "
+                            + "not resolve (\(error.reason)). Correct the name and restart."
+                    ])
+            }
+        }
+        return limits
+    }
+}

@@ -1,0 +1,63 @@
+internal import Bytes
+public import Model
+public import Wire
+
+/// The node and the cluster behind a connection, sent as a tagged field of the ApiVersions response (decision 0082).
+///
+/// A node or client compares the identity with the one it expects, because stale DNS entries can lead a connection to
+/// the wrong node. ApiVersions precedes authentication, so the field holds a hash of the cluster id and not the id.
+public struct NodeIdentity: Hashable, Sendable {
+    /// Far above the tags that Kafka assigns.
+    public static let tag: UInt32 = 0x4d4e
+
+    public let nodeID: BrokerID
+    private let clusterHash: UInt32
+
+    public init(nodeID: BrokerID, clusterID: String) {
+        self.nodeID = nodeID
+        clusterHash = Self.hash(clusterID)
+    }
+
+    /// Returns nil if the fields hold no identity, as in responses from Apache Kafka and from older versions.
+    public init?(in fields: [RawTaggedField]) {
+        guard let data = fields.first(where: { $0.tag == Self.tag })?.data, data.count >= 8 else {
+            return nil
+        }
+        nodeID = BrokerID(data.integer(at: 0, as: Int32.self))
+        clusterHash = data.integer(at: 4, as: UInt32.self)
+    }
+
+    /// The node id and the cluster hash, four bytes each.
+    public var field: RawTaggedField {
+        var writer = ByteWriter(capacity: 8)
+        writer.int32(nodeID.rawValue)
+        writer.int32(Int32(bitPattern: clusterHash))
+        return RawTaggedField(tag: Self.tag, data: writer.finish())
+    }
+
+    /// The difference between the expected and the actual identity.
+    public enum Mismatch: Hashable, Sendable, CustomStringConvertible {
+        case cluster
+        case node(expected: BrokerID, found: BrokerID)
+
+        public var description: String {
+            switch self {
+            case .cluster: "the address leads to a node of another cluster"
+            case .node(let expected, let found):
+                "the address of node \(expected.rawValue) leads to node \(found.rawValue)"
+            }
+        }
+    }
+
+    /// Compares this identity with the expected one. A nil argument matches any value.
+    public func mismatch(nodeID expected: BrokerID?, clusterID: String?) -> Mismatch? {
+        if let clusterID, Self.hash(clusterID) != clusterHash { return .cluster }
+        guard let expected, expected != nodeID else { return nil }
+        return .node(expected: expected, found: nodeID)
+    }
+
+    /// 32-bit FNV-1a.
+    private static func hash(_ clusterID: String) -> UInt32 {
+        clusterID.utf8.reduce(0x811c_9dc5) { ($0 ^ UInt32($1)) &* 0x0100_0193 }
+    }
+}

@@ -1,0 +1,81 @@
+import Bytes
+import Model
+import Ports
+import Testing
+import Wire
+import WireMessages
+
+@testable import Broker
+
+@Suite("Connections over the limit")
+struct ProvisionalConnectionsTests {
+    private final class Socket: Connection {
+        let loop: any Loop
+        let peer = "10.0.0.7:4711"
+        let unsentByteCount = 0
+        init(_ loop: any Loop) { self.loop = loop }
+        func send(_ pieces: [OutgoingPiece]) {}
+        func setReading(_ isReading: Bool) {}
+        func close(discarding: Bool) {}
+    }
+
+    private let loop = VirtualLoop()
+    private let server: RequestServer
+    /// Holds at most two connections.
+    private let pool: ProvisionalConnections
+
+    init() throws {
+        let shard = Shard(
+            index: 0, loop: loop, node: try Node(on: loop), storage: BrokerStorage(directories: []))
+        server = RequestServer(
+            listener: ListenerContext(name: "PLAINTEXT", kind: .broker), shard: shard,
+            table: .served)
+        pool = ProvisionalConnections(loop: loop, descriptorLimit: 128, loopCount: 1)
+    }
+
+    private func connect(as clientID: String? = nil) throws -> ClientConnection {
+        try #require(pool.reserveSlot())
+        let connection = ClientConnection(server: server, connection: Socket(loop))
+        pool.add(connection, reason: .connectionLimit, isEncrypted: false)
+        if let clientID { try send(ApiVersionsRequest(), 0, on: connection, as: clientID) }
+        return connection
+    }
+
+    private func send(
+        _ request: some RequestMessage, _ version: Int16, on connection: ClientConnection,
+        as clientID: String = "broker-2"
+    ) throws {
+        let frame = try encodeRequest(
+            request, version: version, correlationID: 1, clientID: clientID)
+        connection.received([frame.suffix(from: 4)], on: connection.connection)
+    }
+
+    @Test func `a client over the limit is rejected at its first request`() throws {
+        #expect(try connect(as: "producer-1").isClosed)
+        let impostor = try connect(as: "broker-2")
+        #expect(!impostor.isClosed)
+        try send(MetadataRequest(), 4, on: impostor)
+        #expect(impostor.isClosed)
+    }
+
+    @Test func `only a connection with an inter-broker request outlasts the timeout`() throws {
+        let (follower, announced) = (try connect(as: "broker-2"), try connect(as: "broker-3"))
+        var fetch = FetchRequest()
+        fetch.replicaID = 2
+        try send(fetch, 12, on: follower)
+        let silent = try connect()
+        loop.run(ProvisionalConnections.grace * 2)
+        #expect(silent.isClosed && !announced.isClosed)
+        loop.run(ProvisionalConnections.timeout)
+        #expect(announced.isClosed && !follower.isClosed)
+    }
+
+    @Test func `a flood evicts silent connections and not an announced broker`() throws {
+        let broker = try connect(as: "broker-2")
+        let flood = try (0..<5).map { _ in try connect() }
+        #expect(flood.map(\.isClosed) == [true, true, true, true, false])
+        #expect(!broker.isClosed)
+        _ = try connect(as: "broker-3")
+        #expect(!pool.reserveSlot())
+    }
+}

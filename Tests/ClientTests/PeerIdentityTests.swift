@@ -1,0 +1,64 @@
+import Bytes
+import Model
+import Testing
+import Wire
+import WireMessages
+
+@testable import Client
+
+@Suite("The client's check of node identities")
+struct PeerIdentityTests {
+    private let address = ServerAddress(host: "kafka-1", port: 9092)
+
+    private func makeNetwork() -> Network {
+        var network = Network(
+            ClientConfiguration(bootstrapServers: [address]), random: PRNG(seed: 1))
+        network.clusterID = "ours"
+        return network
+    }
+
+    /// Connects to `peer`, which reports the given identity. Returns whether the connection became ready.
+    private func connect(
+        _ network: inout Network, to peer: Peer, reaching node: Int32, of cluster: String = "ours"
+    ) throws -> Bool {
+        network.wantConnection(to: peer, now: .zero)
+        let index = try #require(network.indexByPeer[peer])
+        let id = try #require(network.links[index].connection)
+        network.connected(id, now: .zero)
+        let request = try #require(network.links[index].inFlight.first)
+        var api = ApiVersionsResponse.ApiVersion()
+        api.apiKey = ApiKey.metadata.rawValue
+        var response = ApiVersionsResponse()
+        response.apiKeys = [api]
+        response.unknownTaggedFields = [
+            NodeIdentity(nodeID: BrokerID(node), clusterID: cluster).field
+        ]
+        let frame = try encodeResponse(
+            response, version: request.version, correlationID: request.correlationID)
+        network.received(frame.suffix(from: 4), on: id, now: .zero)
+        return network.links[index].isReady
+    }
+
+    @Test(
+        arguments: [(1, "ours", true), (2, "ours", false), (1, "theirs", false)]
+            as [(Int32, String, Bool)])
+    func `a connection becomes ready only if it reaches the expected node`(
+        node: Int32, cluster: String, isReady: Bool
+    ) throws {
+        var network = makeNetwork()
+        network.update(nodes: [(BrokerID(1), address)], now: .zero)
+        network.coordinatorID = BrokerID(1)
+        network.setCoordinator(address, isSame: false, now: .zero)
+        for peer in [Peer.node(BrokerID(1)), .coordinator] {
+            #expect(try connect(&network, to: peer, reaching: node, of: cluster) == isReady)
+        }
+    }
+
+    @Test(arguments: [1, 2] as [Int32])
+    func `a bootstrap connection is reused only for the node that it reached`(node: Int32) throws {
+        var network = makeNetwork()
+        #expect(try connect(&network, to: .bootstrap(0), reaching: node))
+        network.update(nodes: [(BrokerID(1), address)], now: .zero)
+        #expect((network.readyConnection(of: BrokerID(1)) != nil) == (node == 1))
+    }
+}
