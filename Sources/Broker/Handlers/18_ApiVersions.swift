@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Configuration
 internal import Metadata
 internal import Model
 internal import Security
