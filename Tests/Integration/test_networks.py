@@ -74,9 +74,9 @@ class ClusterTest(unittest.TestCase):
     def tool(self, name, *arguments, **options):
         return run(name, "--bootstrap-server", self.bootstrap, *arguments, timeout=TIMEOUT, **options)
 
-    def wait_for_isr(self, size):
+    def wait_for_isr(self, size, topic="t"):
         def sizes():
-            described = self.tool("topics", "--describe", "--topic", "t", check=False).stdout
+            described = self.tool("topics", "--describe", "--topic", topic, check=False).stdout
             return {len(isr.split(",")) for isr in re.findall(r"Isr: ([\d,]+)", described)}
         self.wait_for(lambda: sizes() == {size})
 
@@ -145,16 +145,20 @@ class Addresses(ClusterTest):
         for number in nodes:
             self.assertIn(f"{self.name(number)}:9092", endpoints)
         values = self.produce("before")
+        # After the swap, the follower of this topic resolves its leader's name to its own address.
+        self.tool("topics", "--create", "--topic", "pair", "--replica-assignment", "2:3,3:2")
+        self.wait_for_isr(2, "pair")
 
         for number in (2, 3):
             nodes[number].kill()
         self.start_in(nodes[2], 3)
         self.start_in(nodes[3], 2)
-        self.wait_for(lambda: "wrongPeer" in nodes[1].tail(1000))
+        self.wait_for(lambda: any("wrongPeer" in node.tail(1000) for node in nodes.values()))
         self.publish({1: 1, 2: 3, 3: 2})
         for number in (2, 3):
             self.wait_for(lambda: nodes[number].tail(10_000).count("Kafka Server started") == 2)
         self.wait_for_isr(3)
+        self.wait_for_isr(2, "pair")
         values += self.produce("after")
         consumed = self.tool("console-consumer", "--topic", "t", "--from-beginning", "--max-messages", str(len(values)))
         self.assertCountEqual(consumed.stdout.split(), values)
