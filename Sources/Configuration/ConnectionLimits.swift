@@ -8,12 +8,19 @@ public struct ConnectionLimits: Sendable {
     public let overrides: [String: Int]
 
     /// Reads the limits that are in force in `settings`.
-    public init(_ settings: BrokerSettings) {
+    ///
+    /// - Parameter addresses: The IP addresses of the hosts that the overrides name. A host that is not listed is
+    ///   taken as an IP address.
+    public init(_ settings: BrokerSettings, addresses: [String: [String]] = [:]) {
         total = settings.int("max.connections")
         perAddress = settings.int("max.connections.per.ip")
-        overrides =
+        let byHost =
             SettingRule.connectionCounts(settings.text("max.connections.per.ip.overrides") ?? "")
             ?? [:]
+        let pairs = byHost.sorted { $0.key < $1.key }.flatMap { host, limit in
+            (addresses[host] ?? [host]).map { ($0, limit) }
+        }
+        overrides = Dictionary(pairs, uniquingKeysWith: { $1 })
     }
 
     /// The most connections that one IP address may have.

@@ -26,6 +26,10 @@ public final class Node: Sendable {
     let shareSessions: ShareSessionKeeper
     /// Connections of clients, and of nodes that come by the same listener, and how many there may be.
     let connections: ConnectionLimit
+    /// The limit of open file descriptors at startup.
+    let descriptorLimit: Int
+    /// The ports that the listeners have bound, by listener name. Written only during startup.
+    let boundPorts = Mutex<[String: UInt16]>([:])
     /// Bytes of clients' requests in memory.
     let requestBudget: RequestBudget
     /// What is on its way, as much again.
@@ -82,7 +86,10 @@ public final class Node: Sendable {
         logins = NodeLogins(configuration, world, log)
         coordinatorWork = CoordinatorWork(
             threads: configuration.settings.int("group.coordinator.background.threads"))
-        connections = ConnectionLimit(configuration.settings)
+        connections = ConnectionLimit(
+            configuration.settings,
+            addresses: Self.overrideAddresses(configuration.settings, world.transport, log))
+        descriptorLimit = facts().map { Int(clamping: $0.openFilesMax) } ?? .max
         let bytesMax = configuration.settings.int("queued.max.request.bytes")
         requestBudget = RequestBudget(
             limit: bytesMax > 0
@@ -97,6 +104,11 @@ public final class Node: Sendable {
         fetchSessionSlots = configuration.settings.int("max.incremental.fetch.session.cache.slots")
         shareSessions = ShareSessionKeeper(
             countMax: configuration.settings.int("group.share.max.share.sessions"))
+    }
+
+    /// The configuration with each advertised port 0 replaced by the bound port.
+    var boundConfiguration: NodeConfiguration {
+        configuration.advertising(boundPorts: boundPorts.withLock { $0 })
     }
 
     var state: Life {
@@ -141,13 +153,18 @@ public final class Node: Sendable {
 /// How many connections are admitted, in all and per address (`max.connections`, KIP-402). From any loop.
 final class ConnectionLimit: Sendable {
     private let limits: Mutex<ConnectionLimits>
+    private let addresses: [String: [String]]
     private let counts = Mutex<(all: Int, byAddress: [String: Int])>((0, [:]))
 
-    init(_ settings: BrokerSettings) { limits = Mutex(ConnectionLimits(settings)) }
+    /// - Parameter addresses: The addresses of the hosts in `max.connections.per.ip.overrides`, resolved at startup.
+    init(_ settings: BrokerSettings, addresses: [String: [String]] = [:]) {
+        self.addresses = addresses
+        limits = Mutex(ConnectionLimits(settings, addresses: addresses))
+    }
 
     /// Applies dynamic configs to new connections. Open connections stay open.
     func settingsChanged(_ settings: BrokerSettings) {
-        limits.withLock { $0 = ConnectionLimits(settings) }
+        limits.withLock { $0 = ConnectionLimits(settings, addresses: addresses) }
     }
 
     /// Counts a connection if it may stay.

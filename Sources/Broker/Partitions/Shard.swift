@@ -94,6 +94,8 @@ final class Shard {
     private(set) lazy var clientRefresher = ClientRefresher(self)
     /// The followers that have stopped fetching while this broker has no lease.
     var isolation = LeaderIsolation.Status()
+    private(set) lazy var provisionalConnections = ProvisionalConnections(
+        loop: loop, descriptorLimit: node.descriptorLimit, loopCount: node.world.dataLoops.count)
     /// Those that are under way.
     var rounds: Set<Round> = []
     /// Producers of which a batch was refused for a moment.

@@ -15,6 +15,8 @@ enum PeerError: Error, Equatable {
     case unsupportedVersion(ApiKey)
     /// The other node does not let this one in.
     case notLoggedIn(LoginFailure)
+    /// The address leads to another node or cluster than the expected one.
+    case wrongPeer(NodeIdentity.Mismatch)
     /// `inFlightMax` requests wait already.
     case tooManyRequests
 }
@@ -396,6 +398,12 @@ extension PeerConnection: ConnectionHandler {
         roundTripTime = min(loop.now - handshakeSentAt, PeerBackoff.silenceLimit)
         switch answer {
         case .versions(let offered):
+            if let mismatch = security.verify(offered.identity, host: host, port: port) {
+                // The next request resolves the name again.
+                abandon(.wrongPeer(mismatch))
+                disconnected?(.closedLocally)
+                return
+            }
             guard security.login == nil else { return logIn(on: connection, offered) }
             opened(connection, offered)
         case .askAgain(let version): ask(connection, version)
@@ -406,6 +414,8 @@ extension PeerConnection: ConnectionHandler {
     private func opened(_ connection: any Connection, _ offered: PeerVersions) {
         endSetup()
         state = .open(connection, offered)
+        // A response holds at least one whole batch, and only the leader's settings limit the size of a batch.
+        connection.setFrameLimit(Int(Int32.max))
         negotiated?(offered)
         sendWaiting(on: connection, offered)
     }
