@@ -13,7 +13,8 @@ extension String {
             right.withUTF8 { right in
                 let shared = Swift.min(left.count, right.count)
                 // SAFETY: both buffers hold at least `shared` bytes and live until the closures return.
-                let order = unsafe shared == 0 ? 0 : memcmp(left.baseAddress!, right.baseAddress!, shared)
+                let order =
+                    unsafe shared == 0 ? 0 : memcmp(left.baseAddress!, right.baseAddress!, shared)
                 return order == 0 ? left.count - right.count : Int(order)
             }
         }

@@ -37,7 +37,9 @@ extension BrokerSettings {
         var passwords: [Identifier: String] = [:]
         for (option, value) in loginOptions(of: listener, by: .plain) ?? [:]
         where option.hasPrefix("user_") {
-            passwords[Identifier(String(decoding: option.utf8.dropFirst("user_".count), as: UTF8.self))] = value
+            passwords[
+                Identifier(String(decoding: option.utf8.dropFirst("user_".count), as: UTF8.self))] =
+                value
         }
         return passwords
     }

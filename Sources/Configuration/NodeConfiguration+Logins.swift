@@ -185,7 +185,8 @@ extension NodeConfiguration.Draft {
         }
         guard let options = options(of: listener, by: mechanism) else { return }
         guard mechanism != .oauthBearer else { return checkOwnToken(on: listener, options) }
-        for option in ["username", "password"] where options[Identifier(option), default: ""].isEmpty {
+        for option in ["username", "password"]
+        where options[Identifier(option), default: ""].isEmpty {
             refuse(
                 jaasName(listener, mechanism),
                 allowed: "with \(option)=\"…\", by which this node logs in at others")

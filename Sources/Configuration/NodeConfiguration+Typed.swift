@@ -20,7 +20,9 @@ extension NodeConfiguration {
     }
     /// Names separated by semicolons, as those of certificates have commas.
     static func principals(in text: String) -> Set<Identifier> {
-        Set(text.split(separator: ";").map { Identifier(String($0).trimmed) }.filter { !$0.isEmpty })
+        Set(
+            text.split(separator: ";").map { Identifier(String($0).trimmed) }.filter { !$0.isEmpty }
+        )
     }
 
     // Quorum.

@@ -10,7 +10,8 @@ public enum TopicName {
         if name.isEmpty { return "Topic name is invalid: the empty string is not allowed" }
         if name == "." || name == ".." { return "Topic name is invalid: '\(name)' is not allowed" }
         if name.utf8.count > lengthMax {
-            return "Topic name is invalid: the length of '\(name.text.prefix(64))…' is longer than the "
+            return
+                "Topic name is invalid: the length of '\(name.text.prefix(64))…' is longer than the "
                 + "max allowed length \(lengthMax)"
         }
         guard name.utf8.allSatisfy(isLegal) else {

@@ -219,7 +219,8 @@ extension GroupShard {
     /// Members are taken out, and their partitions are given to others; a group that only has members of the
     /// classic protocol left becomes a classic group.
     mutating func remove(
-        _ gone: [Identifier], from group: ConsumerGroup, _ cause: Rebalance.Cause, _ turn: inout Turn,
+        _ gone: [Identifier], from group: ConsumerGroup, _ cause: Rebalance.Cause,
+        _ turn: inout Turn,
         telling answer: (ticket: Ticket, reply: GroupReply)? = nil
     ) {
         if let records = downgrade(group, without: Set(gone), turn) {

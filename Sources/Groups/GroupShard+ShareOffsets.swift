@@ -54,7 +54,8 @@ extension GroupShard {
 
     /// DeleteShareGroupOffsets: a group without members forgets topics. They are answered in the order asked.
     public mutating func deleteOffsets(
-        ofShare id: Identifier, _ topics: [Identifier], _ ticket: Ticket, now: Instant, time: Timestamp
+        ofShare id: Identifier, _ topics: [Identifier], _ ticket: Ticket, now: Instant,
+        time: Timestamp
     ) -> [GroupEffect] {
         handle(now, time) { shard, turn in
             guard let group = shard.emptyShare(id, mayBegin: false, ticket, &turn) else { return }

@@ -56,7 +56,8 @@ extension GroupShard {
         }
     }
 
-    mutating func streamsTaskTimedOut(_ id: Identifier, _ memberID: Identifier, _ turn: inout Turn) {
+    mutating func streamsTaskTimedOut(_ id: Identifier, _ memberID: Identifier, _ turn: inout Turn)
+    {
         let key = ConsumerMemberKey(group: id, member: memberID)
         guard let group = streams.groups[id], let member = group.members[memberID],
             streams.sessions.isLate(key, now: turn.now)

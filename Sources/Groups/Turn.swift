@@ -51,7 +51,8 @@ struct Turn {
     /// The prefix is truncated if necessary, so that the id fits in a protocol string.
     mutating func memberID(after prefix: Identifier) -> Identifier {
         let suffix = "-" + UUID.random { random.next() }.hexText
-        return Identifier(prefix.text.truncated(toBytes: Int(Int16.max) - suffix.utf8.count) + suffix)
+        return Identifier(
+            prefix.text.truncated(toBytes: Int(Int16.max) - suffix.utf8.count) + suffix)
     }
 }
 

@@ -89,7 +89,8 @@ extension MetadataImage {
     /// The limit that holds for an address.
     ///
     /// - Parameter alias: Another spelling of the address, such as an IPv6 address with all eight groups.
-    public func quota(_ limit: QuotaLimit, address: Identifier, alias: Identifier? = nil) -> Double? {
+    public func quota(_ limit: QuotaLimit, address: Identifier, alias: Identifier? = nil) -> Double?
+    {
         for name in [address, alias, nil] {
             let entity = QuotaEntity([.init(type: QuotaEntity.address, name: name)])
             if let value = quotas[entity]?[limit.rawValue] { return value }

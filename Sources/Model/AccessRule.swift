@@ -77,7 +77,8 @@ public struct AccessRule: Hashable, Sendable {
 
     /// A rule as it comes over the wire or out of a record; nil if a number in it is not known.
     public init?(
-        kind: Int8, name: Identifier, pattern: Int8, principal: Identifier, host: Identifier, operation: Int8,
+        kind: Int8, name: Identifier, pattern: Int8, principal: Identifier, host: Identifier,
+        operation: Int8,
         permission: Int8
     ) {
         guard let kind = AccessResourceKind(rawValue: kind),

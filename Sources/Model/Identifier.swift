@@ -68,7 +68,8 @@ extension Identifier {
 
     /// The part of a principal after the first colon. Empty if there is no colon.
     public var principalName: Identifier {
-        Identifier(String(decoding: utf8.drop { $0 != UInt8(ascii: ":") }.dropFirst(), as: UTF8.self))
+        Identifier(
+            String(decoding: utf8.drop { $0 != UInt8(ascii: ":") }.dropFirst(), as: UTF8.self))
     }
 }
 

@@ -22,7 +22,8 @@ public struct ServerExchange: Sendable {
     ///   - passwords: of PLAIN, by user.
     ///   - nonce: what makes this exchange like no other: printable, without commas, and nobody can guess it.
     public init(
-        _ mechanism: SASLMechanism, passwords: [Identifier: String], tokens: TokenRules, nonce: String
+        _ mechanism: SASLMechanism, passwords: [Identifier: String], tokens: TokenRules,
+        nonce: String
     ) {
         switch mechanism {
         case .plain: half = .plain(passwords)

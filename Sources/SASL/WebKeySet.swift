@@ -36,7 +36,9 @@ public struct WebKeySet: Sendable {
         }
         entries = keys.prefix(Self.countMax).compactMap { json in
             guard json["use"]?.string ?? "sig" == "sig" else { return nil }
-            return Self.key(json).map { Entry(id: json["kid"]?.string.map(Identifier.init), key: $0) }
+            return Self.key(json).map {
+                Entry(id: json["kid"]?.string.map(Identifier.init), key: $0)
+            }
         }
         guard !entries.isEmpty else {
             throw ParseError(

@@ -47,7 +47,9 @@ public final class Authorizer: Sendable {
         }
         let hosts = Set(rules.map(\.host)).filter { $0.text.contains("/") }
         networks = Dictionary(
-            uniqueKeysWithValues: hosts.compactMap { host in AddressRange(host.text).map { (host, $0) } }
+            uniqueKeysWithValues: hosts.compactMap { host in
+                AddressRange(host.text).map { (host, $0) }
+            }
         )
     }
 

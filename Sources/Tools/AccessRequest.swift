@@ -141,7 +141,8 @@ struct AccessRequest {
                 for host in hosts.isEmpty ? [AccessRule.wildcard.text] : hosts {
                     rules += operations.map {
                         AccessRule(
-                            permission, Identifier(principal), from: Identifier(host), $0, on: resource.kind, resource.name,
+                            permission, Identifier(principal), from: Identifier(host), $0,
+                            on: resource.kind, resource.name,
                             pattern: resource.pattern)
                     }
                 }

@@ -55,7 +55,8 @@ enum ConsoleConsumer: Tool {
         settings.offsetReset = start.reset
         let properties = try host.clientProperties(arguments)
         try settings.apply(properties)
-        try settings.apply(group: properties, named: try group(arguments, properties).map(Identifier.init))
+        try settings.apply(
+            group: properties, named: try group(arguments, properties).map(Identifier.init))
         if let level = arguments.value("isolation-level") {
             settings.isolationLevel = try ConsumerConfiguration.isolation(level)
         }

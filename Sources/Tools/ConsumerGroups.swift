@@ -183,7 +183,8 @@ enum ConsumerGroups: Tool {
         _ arguments: Arguments, _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
         try await OffsetDeletion.run(
-            of: try arguments.requiredIdentifier("group"), in: arguments.identifiers("topic"), admin, host)
+            of: try arguments.requiredIdentifier("group"), in: arguments.identifiers("topic"),
+            admin, host)
     }
 
     /// Members by id or instance; all of the group's if none is named.

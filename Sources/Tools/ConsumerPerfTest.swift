@@ -91,7 +91,9 @@ enum ConsumerPerfTest: Tool {
         let topics = try await reporting { () async throws(ClientError) in
             try await admin.listTopics()
         }
-        let chosen = topics.filter { pattern?.matches($0.name.text) ?? ($0.name == Identifier(text)) }
+        let chosen = topics.filter {
+            pattern?.matches($0.name.text) ?? ($0.name == Identifier(text))
+        }
         guard !chosen.isEmpty else { throw .failed("Topic '\(text)' does not exist") }
         return chosen.flatMap { topic in
             topic.partitions.map { TopicPartition(topic.name, $0.partition) }

@@ -175,7 +175,10 @@ enum DelegationTokens: Tool {
             "MAXDATE",
         ]
         let rows = tokens.map { token in
-            [token.id.text, token.hmac.base64, token.owner.text, token.requester.text, list(token.renewers)]
+            [
+                token.id.text, token.hmac.base64, token.owner.text, token.requester.text,
+                list(token.renewers),
+            ]
                 + [token.issued, token.expiry, token.end].map(TimeText.minute)
         }
         let lines = ([head] + rows).map { row in

@@ -97,7 +97,8 @@ struct GroupDescriber {
                 rows.append(
                     GroupReport.OffsetRow(
                         group: group.id, partition: partition, committed: committed[partition],
-                        consumerID: member.id.text, host: member.host.text, clientID: member.clientID.text))
+                        consumerID: member.id.text, host: member.host.text,
+                        clientID: member.clientID.text))
             }
         }
         for partition in committed.keys.sorted() where !seen.contains(partition) {

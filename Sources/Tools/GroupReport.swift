@@ -126,7 +126,9 @@ enum GroupReport {
         if hasInstances { header.append("GROUP-INSTANCE-ID") }
         header += ["HOST", "CLIENT-ID", "#PARTITIONS"]
         var widths = [width([group.id.text]), width(members.map(\.id.text))]
-        if hasInstances { widths.append(width(members.map { ($0.instanceID ?? "").text }, least: 17)) }
+        if hasInstances {
+            widths.append(width(members.map { ($0.instanceID ?? "").text }, least: 17))
+        }
         widths += [width(members.map(\.host.text)), width(members.map(\.clientID.text)), 15]
         if verbose {
             header += ["CURRENT-EPOCH", "CURRENT-ASSIGNMENT", "TARGET-EPOCH", "TARGET-ASSIGNMENT"]
@@ -195,7 +197,8 @@ enum GroupReport {
             ]
         }
         let widths = [
-            width([group.id.text]), 23, 10, 10, 8, width(rows.map { $0[5] }), width(rows.map { $0[6] }),
+            width([group.id.text]), 23, 10, 10, 8, width(rows.map { $0[5] }),
+            width(rows.map { $0[6] }),
         ]
         return table([header] + rows, widths: widths)
     }
@@ -212,7 +215,10 @@ enum GroupReport {
             10,
         ]
         let rows = offsets.map {
-            [$0.group.text, $0.partition.topic.text, "\($0.partition.partition)", "\($0.offset.rawValue)"]
+            [
+                $0.group.text, $0.partition.topic.text, "\($0.partition.partition)",
+                "\($0.offset.rawValue)",
+            ]
         }
         return table([["GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"]] + rows, widths: widths)
             .enumerated().map { index, line in

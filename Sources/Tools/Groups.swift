@@ -39,7 +39,9 @@ enum Groups: Tool {
         await admin.close()
         let wanted = groups.filter { group in
             if let type, group.type.lowercased() != type { return false }
-            if let proto = arguments.identifier("protocol"), group.protocolType != proto { return false }
+            if let proto = arguments.identifier("protocol"), group.protocolType != proto {
+                return false
+            }
             return !arguments.has("consumer") || isOfConsumers(group)
         }
         if arguments.isJSON {

@@ -104,7 +104,8 @@ enum LogDirs: Tool {
         return "{\"version\":1,\"brokers\":[\(parts.joined(separator: ","))]}"
     }
 
-    private static func json(_ directory: LogDirectoryDescription, _ topics: Set<Identifier>) -> String
+    private static func json(_ directory: LogDirectoryDescription, _ topics: Set<Identifier>)
+        -> String
     {
         let error = directory.error == .none ? "null" : JSONText.quoted(javaName(directory.error))
         let partitions = directory.replicas.filter {

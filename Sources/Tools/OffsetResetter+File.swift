@@ -25,7 +25,8 @@ extension OffsetResetter {
             else {
                 throw .failed("Error: line \(index + 1) is not topic,partition,offset: \(line)")
             }
-            plans[Identifier(cells[0]), default: [:]][TopicPartition(Identifier(cells[1]), number)] = Offset(offset)
+            plans[Identifier(cells[0]), default: [:]][
+                TopicPartition(Identifier(cells[1]), number)] = Offset(offset)
         }
         return plans
     }

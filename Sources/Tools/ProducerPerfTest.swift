@@ -49,7 +49,8 @@ enum ProducerPerfTest: Tool {
         let total = try arguments.number("num-records", in: 1 ... .max) ?? 0
         let rate = try arguments.number("throughput", in: -1 ... .max) ?? -1
         let load = PerfLoad(
-            topic: try arguments.requiredIdentifier("topic"), payloads: try payloads(arguments, host),
+            topic: try arguments.requiredIdentifier("topic"),
+            payloads: try payloads(arguments, host),
             isMonotonic: arguments.has("payload-monotonic"), keys: try PerfKeys(arguments),
             total: total,
             warmup: try arguments.number("warmup-records", in: 0...total) ?? 0, rate: rate,
@@ -59,7 +60,8 @@ enum ProducerPerfTest: Tool {
         let admin = try await host.admin(arguments)
         try await admin.need(load.topic)
         var transactions: PerfTransactions?
-        if let id = arguments.identifier("transactional-id") ?? length.map({ _ in Identifier(Self.transactionalID) })
+        if let id = arguments.identifier("transactional-id")
+            ?? length.map({ _ in Identifier(Self.transactionalID) })
         {
             settings.transactionalID = id
             transactions = try await PerfTransactions(

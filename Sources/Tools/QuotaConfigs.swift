@@ -76,7 +76,10 @@ enum QuotaConfigs {
         entity: [QuotaEntityPart], limits: [(String, Double)]
     )] {
         let filter = subject.map { row, name in
-            (kind: row.kind, match: name.map { .exactly($0.isEmpty ? nil : Identifier($0)) } ?? QuotaMatch.any)
+            (
+                kind: row.kind,
+                match: name.map { .exactly($0.isEmpty ? nil : Identifier($0)) } ?? QuotaMatch.any
+            )
         }
         return try await reporting { () async throws(ClientError) in
             try await admin.describeQuotas(filter, isStrict: true)

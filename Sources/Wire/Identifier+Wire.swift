@@ -10,7 +10,9 @@ extension ByteReader {
     }
 
     /// Reads an identifier that must not be null. `field` names the field in the error.
-    public mutating func identifier(_ field: String, flexible: Bool) throws(DecodeError) -> Identifier {
+    public mutating func identifier(_ field: String, flexible: Bool) throws(DecodeError)
+        -> Identifier
+    {
         Identifier(try string(field, flexible: flexible))
     }
 
@@ -20,7 +22,9 @@ extension ByteReader {
     }
 
     /// Reads an array of identifiers that must not be null. `field` names the field in the error.
-    public mutating func identifiers(_ field: String, flexible: Bool) throws(DecodeError) -> [Identifier] {
+    public mutating func identifiers(_ field: String, flexible: Bool) throws(DecodeError)
+        -> [Identifier]
+    {
         try strings(field, flexible: flexible).map(Identifier.init)
     }
 }
@@ -28,17 +32,23 @@ extension ByteReader {
 /// Encoding of the schema type `identifier`. Each method throws if a value exceeds 32,767 bytes.
 extension ByteWriter {
     /// Writes an identifier. `field` names the field in the error.
-    public mutating func identifier(_ value: Identifier, _ field: String, flexible: Bool) throws(EncodeError) {
+    public mutating func identifier(_ value: Identifier, _ field: String, flexible: Bool)
+        throws(EncodeError)
+    {
         try string(value.text, field, flexible: flexible)
     }
 
     /// Writes an identifier or null.
-    public mutating func nullableIdentifier(_ value: Identifier?, _ field: String, flexible: Bool) throws(EncodeError) {
+    public mutating func nullableIdentifier(_ value: Identifier?, _ field: String, flexible: Bool)
+        throws(EncodeError)
+    {
         try nullableString(value?.text, field, flexible: flexible)
     }
 
     /// Writes an array of identifiers.
-    public mutating func identifiers(_ list: [Identifier], _ field: String, flexible: Bool) throws(EncodeError) {
+    public mutating func identifiers(_ list: [Identifier], _ field: String, flexible: Bool)
+        throws(EncodeError)
+    {
         arrayCount(list.count, flexible: flexible)
         for value in list { try identifier(value, field, flexible: flexible) }
     }

@@ -31,7 +31,8 @@ public enum SwiftRenderer {
 
     private static func usesModel(_ message: Message) -> Bool {
         (message.fields + message.structures.flatMap(\.fields)).contains { field in
-            [.uuid, .identifier].contains(field.type.element) || (field.name == "ErrorCode" && field.type == .int16)
+            [.uuid, .identifier].contains(field.type.element)
+                || (field.name == "ErrorCode" && field.type == .int16)
         }
     }
 

@@ -138,7 +138,9 @@ struct AssignorTests {
     @Test(arguments: 0..<40 as Range<UInt64>)
     func `that is sticky is even when all read the same, and keeps still then`(_ seed: UInt64) {
         var random = PRNG(seed: seed)
-        let counts: [Identifier: Int32] = ["t": Int32(random.below(30)), "u": Int32(random.below(9))]
+        let counts: [Identifier: Int32] = [
+            "t": Int32(random.below(30)), "u": Int32(random.below(9)),
+        ]
         let all = Assignor.partitions([member("x", ["t", "u"])], counts)
         var members = (0..<1 + random.below(6)).map { member("m\($0)", ["t", "u"]) }
         for partition in all where random.below(2) == 0 {

@@ -186,7 +186,8 @@ extension Play {
 
     @discardableResult
     mutating func answerMember(
-        _ code: ErrorCode = .none, epoch: Int32 = 1, assigned: [Int32]? = nil, topic: Identifier = "t"
+        _ code: ErrorCode = .none, epoch: Int32 = 1, assigned: [Int32]? = nil,
+        topic: Identifier = "t"
     ) throws -> ConsumerGroupHeartbeatRequest {
         let (item, request) = try question(ConsumerGroupHeartbeatRequest.self)
         var response = ConsumerGroupHeartbeatResponse()

@@ -23,7 +23,8 @@ extension Play {
 
     @discardableResult
     mutating func answerShareMember(
-        _ code: ErrorCode = .none, epoch: Int32 = 1, assigned: [Int32]? = nil, topic: Identifier = "t"
+        _ code: ErrorCode = .none, epoch: Int32 = 1, assigned: [Int32]? = nil,
+        topic: Identifier = "t"
     ) throws -> ShareGroupHeartbeatRequest {
         let (item, request) = try question(ShareGroupHeartbeatRequest.self)
         var response = ShareGroupHeartbeatResponse()

@@ -250,9 +250,10 @@ struct NodeConfigurationTests {
         #expect(
             ConnectionLimits(node.settings).overrides == ["127.0.0.1": 6, "::1": 0, "fe80::1": 3])
         #expect(
-            ConnectionLimits(try parse("max.connections.per.ip.overrides=gateway:3").settings).overrides == [
-                "gateway": 3
-            ])
+            ConnectionLimits(try parse("max.connections.per.ip.overrides=gateway:3").settings)
+                .overrides == [
+                    "gateway": 3
+                ])
         for wrong in ["a b:3", "127.0.0.1", "127.0.0.1:many", "127.0.0.1:-1", ":4"] {
             #expect(
                 try refusals("max.connections.per.ip.overrides=" + wrong)

@@ -73,7 +73,8 @@ struct Cluster {
     }
 
     func request(
-        _ broker: BrokerID, incarnation: UInt64 = 1, rack: Identifier? = nil, isMartlet: Bool = true,
+        _ broker: BrokerID, incarnation: UInt64 = 1, rack: Identifier? = nil,
+        isMartlet: Bool = true,
         directories: Int = 1, previousEpoch: BrokerEpoch = .none
     ) -> BrokerEnrollment {
         var features = BootstrapRecords.supported
@@ -107,7 +108,9 @@ struct Cluster {
     }
 
     /// Registers brokers and unfences them.
-    mutating func start(_ brokers: [BrokerID], rack: (BrokerID) -> Identifier? = { _ in nil }) throws {
+    mutating func start(_ brokers: [BrokerID], rack: (BrokerID) -> Identifier? = { _ in nil })
+        throws
+    {
         for broker in brokers {
             try register(request(broker, rack: rack(broker)))
             try beat(broker)

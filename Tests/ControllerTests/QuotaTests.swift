@@ -93,7 +93,9 @@ struct QuotaTests {
     @Test func `holds for whom it names first`() {
         var cluster = Cluster()
         func user(_ name: Identifier?) -> QuotaEntity.Part { .init(type: "user", name: name) }
-        func client(_ name: Identifier?) -> QuotaEntity.Part { .init(type: "client-id", name: name) }
+        func client(_ name: Identifier?) -> QuotaEntity.Part {
+            .init(type: "client-id", name: name)
+        }
         // From the farthest to the nearest (KIP-55), with who shares the limit.
         let order: [([QuotaEntity.Part], QuotaShare)] = [
             ([client(nil)], QuotaShare(user: nil, clientID: "c")),

@@ -217,7 +217,8 @@ struct RegistrationTests {
                 if cluster.partition(Identifier(topic)) == nil {
                     let own = topic == "disk" ? [("flush.before.ack", "true")] : []
                     try cluster.create(
-                        Identifier(topic), [[1, 2, 3]], configs: own + [("min.insync.replicas", "3")])
+                        Identifier(topic), [[1, 2, 3]],
+                        configs: own + [("min.insync.replicas", "3")])
                 }
                 try cluster.alter(Identifier(topic), isr: [1, 2, 3])
             }

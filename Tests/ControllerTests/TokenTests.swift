@@ -84,11 +84,15 @@ struct TokenTests {
                 == .delegationTokenNotFound)
         for other in ["User:admin", "User:eve", "ann"] {
             #expect(
-                refusal { _ = try cluster.controller.renewToken("t", by: Identifier(other), for: nil, at: 0) }
+                refusal {
+                    _ = try cluster.controller.renewToken(
+                        "t", by: Identifier(other), for: nil, at: 0)
+                }
                     == .delegationTokenOwnerMismatch)
             #expect(
                 refusal {
-                    _ = try cluster.controller.expireToken("t", by: Identifier(other), after: nil, at: 0)
+                    _ = try cluster.controller.expireToken(
+                        "t", by: Identifier(other), after: nil, at: 0)
                 }
                     == .delegationTokenOwnerMismatch)
         }
@@ -126,7 +130,9 @@ struct TokenTests {
     @Test func `does not name without end, and nobody has too many`() throws {
         var cluster = cluster()
         let many = (0..<1_000).map { "User:somebody-with-a-long-name-\($0)" }
-        #expect(refusal { try issue("t", in: &cluster, renewers: many.map(Identifier.init)) } == .policyViolation)
+        #expect(
+            refusal { try issue("t", in: &cluster, renewers: many.map(Identifier.init)) }
+                == .policyViolation)
         var token = DelegationTokenRecord(owner: "User:ann", requester: "User:ann")
         cluster.append(
             (0..<Controller.tokensOfRequesterMax).map { number in

@@ -38,7 +38,10 @@ struct TopicTests {
             (NewTopic(name: ""), .invalidTopicException),
             (NewTopic(name: ".."), .invalidTopicException),
             (NewTopic(name: "with space"), .invalidTopicException),
-            (NewTopic(name: Identifier(String(repeating: "x", count: 250))), .invalidTopicException),
+            (
+                NewTopic(name: Identifier(String(repeating: "x", count: 250))),
+                .invalidTopicException
+            ),
             (NewTopic(name: "a_b"), .invalidTopicException),
             (NewTopic(name: "__cluster_metadata"), .topicAuthorizationFailed),
             (NewTopic(name: "a.b"), .topicAlreadyExists),

@@ -195,7 +195,9 @@ struct ClassicGroupTests {
     @Test func `chooses what most members like best among what all speak`() {
         let play = Play()
         let lists = [["a", "b", "c"], ["b", "c"], ["c", "b"], ["b", "c", "a"]]
-        let tickets = lists.map { play.join(protocols: $0.map(Identifier.init), takesMemberID: false) }
+        let tickets = lists.map {
+            play.join(protocols: $0.map(Identifier.init), takesMemberID: false)
+        }
         play.pass(.seconds(10))
         #expect(play.joined(tickets[0])?.protocolName == "b")
     }

@@ -115,7 +115,9 @@ struct ConsumerAssignorTests {
     @Test func `range prefers them too, and keeps topics together that are consumed together`() {
         let one = topic(1, 4, racks: [["x"], ["y"], ["x"], ["y"]])
         let alike = topic(2, 4, racks: one.racks)
-        let racked: [Identifier] = [member("a", [one, alike], rack: "y"), member("b", [one, alike], rack: "x")]
+        let racked: [Identifier] = [
+            member("a", [one, alike], rack: "y"), member("b", [one, alike], rack: "x"),
+        ]
         let near = ConsumerAssignor.range.assign(racked, [one, alike])
         for each in [one, alike] {
             #expect(near["a"]?.byTopic[each.id] == [1, 3])

@@ -187,7 +187,8 @@ final class Play {
     }
 
     func heartbeat(
-        _ group: Identifier = "g", _ member: Identifier, _ generation: Int32, instance: Identifier? = nil
+        _ group: Identifier = "g", _ member: Identifier, _ generation: Int32,
+        instance: Identifier? = nil
     ) -> ErrorCode? {
         let claim = MemberClaim(member, instanceID: instance, generation: generation)
         let ticket = ask { $0.heartbeat(group, claim, $1, now: $2, time: $3) }

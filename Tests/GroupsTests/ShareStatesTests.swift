@@ -15,7 +15,9 @@ struct ShareStatesTests {
         PartitionKey(try #require(play.shard.image.topicID(named: topic)), partition)
     }
 
-    private func alter(_ offsets: [(Identifier, Int32, Int64)], of group: Identifier = "s") -> Ticket {
+    private func alter(_ offsets: [(Identifier, Int32, Int64)], of group: Identifier = "s")
+        -> Ticket
+    {
         let wanted = offsets.map { ShareOffset(TopicPartition($0, $1), Offset($2)) }
         return play.ask { $0.alter(group, to: wanted, $1, now: $2, time: $3) }
     }

@@ -41,13 +41,16 @@ struct SimpleAssignmentTests {
 
     @Test func `moves nothing when nothing has changed, and little when somebody comes or goes`() {
         let all = topics(7)
-        func share(_ had: [Identifier: PartitionSet], _ names: Identifier...) -> [Identifier: PartitionSet] {
+        func share(_ had: [Identifier: PartitionSet], _ names: Identifier...) -> [Identifier:
+            PartitionSet]
+        {
             let members = names.map { member($0, 0, has: had[$0] ?? PartitionSet()) }
             let shares = SimpleAssignment(members, all).result
             return Dictionary(uniqueKeysWithValues: zip(names, shares))
         }
         /// Whether everybody still has what it had in `less`.
-        func keeps(_ less: [Identifier: PartitionSet], in more: [Identifier: PartitionSet]) -> Bool {
+        func keeps(_ less: [Identifier: PartitionSet], in more: [Identifier: PartitionSet]) -> Bool
+        {
             less.allSatisfy { more[$0.key]?.union($0.value) == more[$0.key] }
         }
         let had = share([:], "a", "b", "c")

@@ -24,7 +24,9 @@ struct IdentifierFieldTests {
                 guard words.count >= 2, words[0].hasSuffix(":") else { continue }
                 let (name, depth) = (words[0].dropLast(), line.prefix { $0 == " " }.count)
                 parents[depth] = name
-                guard words[1].hasPrefix("string") || words[1].hasPrefix("[string]") else { continue }
+                guard words[1].hasPrefix("string") || words[1].hasPrefix("[string]") else {
+                    continue
+                }
                 let isTopicName = name == "Name" && parents[depth - 4]?.hasSuffix("Topics") == true
                 #expect(
                     Self.textFields.contains(name) && !isTopicName,

@@ -21,7 +21,8 @@ struct GroupToolTests {
 
     static func member(_ id: String, _ owned: [TopicPartition]) -> GroupDescription.Member {
         GroupDescription.Member(
-            id: Identifier(id), instanceID: nil, clientID: "c", host: "/127.0.0.1", assignment: owned, epoch: 3,
+            id: Identifier(id), instanceID: nil, clientID: "c", host: "/127.0.0.1",
+            assignment: owned, epoch: 3,
             target: owned, isUpgraded: nil)
     }
 

@@ -10,7 +10,8 @@ internal import Telemetry
 extension GroupCoordinator {
     /// Runs `body` with what is wrong with a pattern (nil: nothing), if the coordinator still is one then.
     func check(
-        _ pattern: Identifier, in group: Identifier, refused: @escaping @Sendable (ErrorCode) -> Void,
+        _ pattern: Identifier, in group: Identifier,
+        refused: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (GroupCoordinator, PatternError?) -> Void
     ) {
         guard !mind.knows(pattern, in: group) else {
@@ -73,7 +74,8 @@ extension GroupCoordinator {
             var failures: [(pattern: Identifier, error: PatternError)] = []
             for (pattern, hosts) in patterns {
                 do throws(PatternError) {
-                    let matching = try TopicPattern.compile(pattern.text).matching(names).map(Identifier.init)
+                    let matching = try TopicPattern.compile(pattern.text).matching(names).map(
+                        Identifier.init)
                     let shown = matching.filter {
                         authorizer.shows($0, to: subscriber, from: hosts)
                     }
@@ -116,11 +118,14 @@ extension GroupCoordinator {
 
 extension Optional<Authorizer> {
     /// Whether a pattern may stand for a topic: who subscribed by it last may see that, from where any member is.
-    fileprivate func shows(_ topic: Identifier, to principal: Identifier, from hosts: Set<Identifier>) -> Bool {
+    fileprivate func shows(
+        _ topic: Identifier, to principal: Identifier, from hosts: Set<Identifier>
+    ) -> Bool {
         guard let self else { return true }
         return hosts.allSatisfy {
             self.allows(
-                principal, from: Identifier(String($0.text.drop { $0 == "/" })), to: .describe, .topic, topic)
+                principal, from: Identifier(String($0.text.drop { $0 == "/" })), to: .describe,
+                .topic, topic)
         }
     }
 }

@@ -58,7 +58,9 @@ final class IsolationMonitor {
 
     private func evaluate() {
         let before = detector.status
-        detector.evaluate(hasLease: node.lease.isRenewing(at: loop.now), now: loop.now) { successors() }
+        detector.evaluate(hasLease: node.lease.isRenewing(at: loop.now), now: loop.now) {
+            successors()
+        }
         let status = detector.status
         guard status != before else { return }
         for shard in shards { shard.post { $0.isolationChanged(to: status) } }

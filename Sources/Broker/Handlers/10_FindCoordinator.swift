@@ -45,16 +45,21 @@ enum FindCoordinatorHandler {
         }
     }
 
-    private static func keys(of request: FindCoordinatorRequest, _ exchange: Exchange) -> [Identifier] {
+    private static func keys(of request: FindCoordinatorRequest, _ exchange: Exchange)
+        -> [Identifier]
+    {
         exchange.version >= 4 ? request.coordinatorKeys : [request.key]
     }
 
-    private static func leader(of key: Identifier, in topic: Identifier, _ shard: Shard) -> BrokerID? {
+    private static func leader(of key: Identifier, in topic: Identifier, _ shard: Shard)
+        -> BrokerID?
+    {
         shard.image.place(of: key, in: topic).flatMap { shard.image.partition($0)?.leader }
     }
 
     private static func response(
-        _ request: FindCoordinatorRequest, _ exchange: Exchange, _ shard: Shard, _ topic: Identifier?
+        _ request: FindCoordinatorRequest, _ exchange: Exchange, _ shard: Shard,
+        _ topic: Identifier?
     ) -> FindCoordinatorResponse {
         var response = FindCoordinatorResponse()
         let found = keys(of: request, exchange).map { coordinator(of: $0, exchange, shard, topic) }

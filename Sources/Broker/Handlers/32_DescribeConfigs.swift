@@ -101,7 +101,8 @@ enum DescribeConfigsHandler {
             return result
         case .clientMetrics:
             entries = {
-                DescribedSetting.clientMetrics(view.overrides(.clientMetrics, resource.resourceName))
+                DescribedSetting.clientMetrics(
+                    view.overrides(.clientMetrics, resource.resourceName))
             }
         default:
             result.errorCode = .invalidRequest

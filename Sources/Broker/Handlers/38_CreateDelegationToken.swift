@@ -34,7 +34,8 @@ enum CreateDelegationTokenHandler {
         return { request, _, driver, answer in
             let asked = Asked(request, exchange)
             let token = NewToken(
-                id: Identifier(UUID.random { node.world.entropy.next() }.description), owner: asked.owner.text,
+                id: Identifier(UUID.random { node.world.entropy.next() }.description),
+                owner: asked.owner.text,
                 requester: asked.requester.text,
                 renewers: request.renewers.map { "\($0.principalType):\($0.principalName)" },
                 lifetime: request.maxLifetimeMs > 0 ? .milliseconds(request.maxLifetimeMs) : nil)

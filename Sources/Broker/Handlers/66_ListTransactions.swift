@@ -52,7 +52,8 @@ enum ListTransactionsHandler {
             var response = response
             do throws(PatternError) {
                 let names = response.transactionStates.map(\.transactionalID.text)
-                let found = Set(try TopicPattern.compile(pattern).matching(names).map(Identifier.init))
+                let found = Set(
+                    try TopicPattern.compile(pattern).matching(names).map(Identifier.init))
                 response.transactionStates.removeAll { !found.contains($0.transactionalID) }
             } catch {
                 response.transactionStates = []

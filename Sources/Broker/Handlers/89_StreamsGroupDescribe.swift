@@ -113,7 +113,9 @@ extension StreamsGroupDescribeResponse.Topology {
                 .init(
                     name: topic.name, partitions: topic.partitions,
                     replicationFactor: topic.replicationFactor,
-                    topicConfigs: topic.topicConfigs.map { .init(key: Identifier($0.key), value: Identifier($0.value)) })
+                    topicConfigs: topic.topicConfigs.map {
+                        .init(key: Identifier($0.key), value: Identifier($0.value))
+                    })
             }
         }
         let parts = topology.subtopologies.sorted { $0.subtopologyID < $1.subtopologyID }

@@ -57,7 +57,9 @@ extension StreamsGroupTopologyValue {
                 TopicInfo(
                     name: topic.name, partitions: topic.partitions,
                     replicationFactor: topic.replicationFactor,
-                    topicConfigs: topic.topicConfigs.map { .init(key: $0.key.text, value: $0.value.text) })
+                    topicConfigs: topic.topicConfigs.map {
+                        .init(key: $0.key.text, value: $0.value.text)
+                    })
             }
         }
         let parts = wire.subtopologies.map { part in

@@ -98,7 +98,9 @@ extension TokenRules {
                 .map { Identifier(String($0)) }
             return
         }
-        if value("allow.unverified.issuer") != "true" { issuer = value("expected.issuer").map(Identifier.init) }
+        if value("allow.unverified.issuer") != "true" {
+            issuer = value("expected.issuer").map(Identifier.init)
+        }
         if value("allow.unverified.audience") != "true" {
             audiences = SettingKind.entries(value("expected.audience") ?? "").map(Identifier.init)
         }

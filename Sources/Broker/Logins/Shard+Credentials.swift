@@ -56,7 +56,8 @@ extension Shard {
         let key = SharedBytes(utf8: node.clusterID)
         let noise: SharedBytes
         do throws(CryptographyError) {
-            noise = try name.mechanism.signature(over: SharedBytes(utf8: name.name.text), serverKey: key)
+            noise = try name.mechanism.signature(
+                over: SharedBytes(utf8: name.name.text), serverKey: key)
         } catch {
             noise = SharedBytes(utf8: LoginNonce.make { node.world.entropy.next() })
         }

@@ -149,7 +149,8 @@ extension Shard {
     }
 
     /// Makes a replica that is new here. Its directory is made by its first append.
-    private func open(_ state: PartitionImage, _ key: PartitionKey, of topic: Identifier) -> Partition?
+    private func open(_ state: PartitionImage, _ key: PartitionKey, of topic: Identifier)
+        -> Partition?
     {
         guard let directory = home(of: key, in: topic, state) else { return nil }
         var isOpen = false

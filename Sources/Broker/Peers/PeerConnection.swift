@@ -5,36 +5,6 @@ internal import SASL
 internal import Wire
 internal import WireMessages
 
-/// Why a request to another node has no answer.
-enum PeerError: Error, Equatable {
-    case disconnected(CloseReason)
-    case timedOut
-    case undecodable(DecodeError)
-    case unencodable(EncodeError)
-    /// The other node offers none of the versions that this one can use.
-    case unsupportedVersion(ApiKey)
-    /// The other node does not let this one in.
-    case notLoggedIn(LoginFailure)
-    /// The address leads to another node or cluster than the expected one.
-    case wrongPeer(NodeIdentity.Mismatch)
-    /// `inFlightMax` requests wait already.
-    case tooManyRequests
-}
-
-extension PeerError: CustomStringConvertible {
-    var description: String {
-        switch self {
-        case .disconnected(let reason): "disconnected: \(reason)"
-        case .timedOut: "the request timed out"
-        case .undecodable(let error): "the response is malformed: \(error)"
-        case .unencodable(let error): "the request cannot be encoded: \(error)"
-        case .unsupportedVersion(let api): "the peer supports no usable version of \(api)"
-        case .notLoggedIn(let failure): "authentication failed: \(failure)"
-        case .tooManyRequests: "too many requests are in flight"
-        }
-    }
-}
-
 /// This node's requests to one other node, over one connection that is made when first needed and made
 /// anew after it broke. Lives on one loop.
 ///

@@ -55,8 +55,9 @@ final class ShardShares {
     }
 
     /// Parks a fetch: `watch` fires when one of the partitions has more than was seen.
-    func watch(_ parts: [(key: PartitionKey, seen: UInt64)], of group: Identifier, _ watch: ShareWatch)
-    {
+    func watch(
+        _ parts: [(key: PartitionKey, seen: UInt64)], of group: Identifier, _ watch: ShareWatch
+    ) {
         for part in parts {
             guard let shared = groups[group]?[part.key] else { return watch.fire() }
             shared.watch(watch, seen: part.seen)

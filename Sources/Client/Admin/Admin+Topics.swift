@@ -23,7 +23,9 @@ extension Admin {
     /// Topics by name, in the order asked for; a failure for each that cannot be described.
     public func describeTopics(
         _ names: [Identifier], partitionsPerAnswer: Int32 = 2_000
-    ) async throws(ClientError) -> [(name: Identifier, result: Result<TopicDescription, ClientError>)] {
+    ) async throws(ClientError) -> [(
+        name: Identifier, result: Result<TopicDescription, ClientError>
+    )] {
         guard !names.isEmpty else { return [] }
         do {
             return try await describePaged(names, partitionsPerAnswer: partitionsPerAnswer)
@@ -36,7 +38,9 @@ extension Admin {
     /// Page by page, with eligible leaders (KIP-966).
     private func describePaged(
         _ names: [Identifier], partitionsPerAnswer: Int32
-    ) async throws(ClientError) -> [(name: Identifier, result: Result<TopicDescription, ClientError>)] {
+    ) async throws(ClientError) -> [(
+        name: Identifier, result: Result<TopicDescription, ClientError>
+    )] {
         var found: [Identifier: Result<TopicDescription, ClientError>] = [:]
         var cursor: DescribeTopicPartitionsRequest.Cursor?
         // The cursor goes by name, so the question must be in that order.
@@ -74,7 +78,8 @@ extension Admin {
 
     private static func merge(
         _ topic: DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic,
-        named name: Identifier, into found: inout [Identifier: Result<TopicDescription, ClientError>]
+        named name: Identifier,
+        into found: inout [Identifier: Result<TopicDescription, ClientError>]
     ) {
         guard topic.errorCode == .none else {
             found[name] = .failure(.refused(topic.errorCode, message: nil))
@@ -100,7 +105,9 @@ extension Admin {
 
     private func describeByMetadata(
         _ names: [Identifier]
-    ) async throws(ClientError) -> [(name: Identifier, result: Result<TopicDescription, ClientError>)] {
+    ) async throws(ClientError) -> [(
+        name: Identifier, result: Result<TopicDescription, ClientError>
+    )] {
         let answer = try await metadata(of: names)
         return names.map { name in
             guard let topic = answer.topics.first(where: { $0.name == name }) else {

@@ -40,7 +40,8 @@ public struct StreamsGroupDescription: Hashable, Sendable {
         public let target: Assignment
 
         public init(
-            id: Identifier, clientID: Identifier, processID: Identifier, epoch: Int32, isClassic: Bool,
+            id: Identifier, clientID: Identifier, processID: Identifier, epoch: Int32,
+            isClassic: Bool,
             assignment: Assignment, target: Assignment
         ) {
             self.id = id

@@ -35,7 +35,8 @@ extension Settings {
         .string(
             "max.connections.per.ip.overrides", "", valid: .connectionsByAddress,
             update: .clusterWide,
-            "Per-address overrides of max.connections.per.ip. Host names are resolved only at startup."),
+            "Per-address overrides of max.connections.per.ip. Host names are resolved only at startup."
+        ),
         .int(
             "num.network.threads", 3, valid: .atLeast(1), update: .clusterWide,
             "Kafka's network threads. Accepted; Martlet's loops are as many as there are "

@@ -38,7 +38,9 @@ enum ConsumerRecords {
                 assignmentEpoch: epoch, assignmentTimestamp: time.rawValue))
     }
 
-    static func target(_ group: Identifier, of member: Identifier, _ set: PartitionSet?) -> GroupRecord {
+    static func target(_ group: Identifier, of member: Identifier, _ set: PartitionSet?)
+        -> GroupRecord
+    {
         let key = ConsumerGroupTargetAssignmentMemberKey(groupID: group, memberID: member)
         guard let set else { return .consumerTargetMember(key, nil) }
         let stored = set.inOrder.map {

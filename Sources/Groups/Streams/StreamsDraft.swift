@@ -115,7 +115,9 @@ struct StreamsChoices: Equatable {
     /// As a group stores them, so that it notices when they change.
     var stored: [Identifier: Identifier] {
         var all: [Identifier: Identifier] = ["num.standby.replicas": "\(standbys)"]
-        if !tags.isEmpty { all["rack.aware.assignment.tags"] = Identifier(tags.joined(separator: ",")) }
+        if !tags.isEmpty {
+            all["rack.aware.assignment.tags"] = Identifier(tags.joined(separator: ","))
+        }
         return all
     }
 }

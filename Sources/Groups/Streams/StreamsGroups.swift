@@ -46,7 +46,8 @@ struct StreamsGroups: Sendable {
     // MARK: What goes on
 
     /// What the stored topology of a group makes of the topics that there are now; nil if it has none.
-    mutating func plan(of id: Identifier, _ image: MetadataImage, at now: Instant) -> TopologyPlan? {
+    mutating func plan(of id: Identifier, _ image: MetadataImage, at now: Instant) -> TopologyPlan?
+    {
         if let known = plans[id] { return known.plan }
         guard let topology = groups[id]?.topology else { return nil }
         let plan = TopologyPlan(topology, image)
@@ -110,7 +111,9 @@ struct StreamsGroups: Sendable {
 
     /// Handles the endpoint epoch in a member's heartbeat. The group's epoch moves past one that a previous coordinator
     /// issued, so that the two are never equal and the member receives the current endpoints.
-    mutating func endpointEpochReceived(_ epoch: Int32, from member: Identifier, in group: Identifier) {
+    mutating func endpointEpochReceived(
+        _ epoch: Int32, from member: Identifier, in group: Identifier
+    ) {
         guard inheritedMembers[group]?.remove(member) != nil else { return }
         if inheritedMembers[group]?.isEmpty == true { inheritedMembers[group] = nil }
         guard let current = groups[group]?.endpointEpoch, epoch >= current, epoch < .max else {

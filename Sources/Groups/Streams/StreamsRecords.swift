@@ -35,7 +35,8 @@ enum StreamsRecords {
         .topology(StreamsGroupTopologyKey(groupID: group), topology)
     }
 
-    static func target(_ group: Identifier, epoch: Int32, at time: Timestamp) -> StreamsGroupRecord {
+    static func target(_ group: Identifier, epoch: Int32, at time: Timestamp) -> StreamsGroupRecord
+    {
         .target(
             StreamsGroupTargetAssignmentMetadataKey(groupID: group),
             StreamsGroupTargetAssignmentMetadataValue(

@@ -22,7 +22,8 @@ public final class SimulatedReader: @unchecked Sendable {
     private var positions: [TopicPartition: Offset] = [:]
 
     init(
-        on host: SimulatedClientHost, topic: Identifier, partitionCount: Int32, rack: Identifier = "",
+        on host: SimulatedClientHost, topic: Identifier, partitionCount: Int32,
+        rack: Identifier = "",
         isolation: IsolationLevel = .readUncommitted, timeline: Timeline
     ) {
         self.host = host

@@ -29,7 +29,8 @@ public final class SimulatedShareMember: @unchecked Sendable {
 
     /// - Parameter lock: how long records are lent.
     init(
-        on host: SimulatedClientHost, number: Int, group: Identifier, topic: Identifier, lock: Duration,
+        on host: SimulatedClientHost, number: Int, group: Identifier, topic: Identifier,
+        lock: Duration,
         timeline: Timeline
     ) {
         self.host = host

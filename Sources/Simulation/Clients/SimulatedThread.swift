@@ -29,7 +29,8 @@ final class SimulatedThread: SimulatedGroupMember, @unchecked Sendable {
     private var isLeaving = false
 
     init(
-        on host: SimulatedClientHost, number: Int, group: Identifier, topic: Identifier, book: GroupBook
+        on host: SimulatedClientHost, number: Int, group: Identifier, topic: Identifier,
+        book: GroupBook
     ) {
         self.host = host
         self.number = number

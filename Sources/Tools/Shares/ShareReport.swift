@@ -60,14 +60,18 @@ enum ShareReport {
         if verbose { header.append("MEMBER-EPOCH") }
         let rows = members.map { member -> [String] in
             let owned = member.assignment ?? []
-            var row = [group.id.text, member.id.text, member.host.text, member.clientID.text, "\(owned.count)"]
+            var row = [
+                group.id.text, member.id.text, member.host.text, member.clientID.text,
+                "\(owned.count)",
+            ]
             if verbose { row.append(member.epoch.map { "\($0)" } ?? GroupReport.missing) }
             return row + [owned.isEmpty ? "" : GroupReport.assignment(owned)]
         }
         let widths =
             [
                 GroupReport.width([group.id.text]), GroupReport.width(members.map(\.id.text)),
-                GroupReport.width(members.map(\.host.text)), GroupReport.width(members.map(\.clientID.text)),
+                GroupReport.width(members.map(\.host.text)),
+                GroupReport.width(members.map(\.clientID.text)),
                 12,
             ] + (verbose ? [13] : [])
         return GroupReport.table([header + ["ASSIGNMENT"]] + rows, widths: widths)
@@ -82,7 +86,8 @@ enum ShareReport {
         return GroupReport.table(
             [["GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"]] + rows,
             widths: [
-                GroupReport.width([group.text]), GroupReport.width(sorted.map(\.key.topic.text)), 10,
+                GroupReport.width([group.text]), GroupReport.width(sorted.map(\.key.topic.text)),
+                10,
             ])
     }
 

@@ -25,7 +25,8 @@ enum StreamsReport {
         }
         var header = ["GROUP", "TOPIC", "PARTITION"]
         var widths = [
-            GroupReport.width([group.text]), GroupReport.width(rows.map(\.partition.topic.text)), 10,
+            GroupReport.width([group.text]), GroupReport.width(rows.map(\.partition.topic.text)),
+            10,
         ]
         if verbose {
             header += ["CURRENT-OFFSET", "LEADER-EPOCH", "LOG-END-OFFSET"]
@@ -68,11 +69,15 @@ enum StreamsReport {
         let members = group.members
         let ids = GroupReport.width(members.map(\.id.text))
         let ends = [
-            GroupReport.width(members.map(\.processID.text)), GroupReport.width(members.map(\.clientID.text)),
+            GroupReport.width(members.map(\.processID.text)),
+            GroupReport.width(members.map(\.clientID.text)),
         ]
         guard verbose else {
             let rows = members.map {
-                [group.id.text, $0.id.text, $0.processID.text, $0.clientID.text, tasks($0.assignment)]
+                [
+                    group.id.text, $0.id.text, $0.processID.text, $0.clientID.text,
+                    tasks($0.assignment),
+                ]
             }
             return GroupReport.table(
                 [["GROUP", "MEMBER", "PROCESS", "CLIENT-ID", "ASSIGNMENTS"]] + rows,

@@ -42,7 +42,8 @@ struct StreamsTopics {
     }
 
     /// Deletes topics of groups that are gone, and tells what came of it.
-    func delete(_ topics: [(group: Identifier, topics: [Identifier])], _ admin: Admin) async -> Bool {
+    func delete(_ topics: [(group: Identifier, topics: [Identifier])], _ admin: Admin) async -> Bool
+    {
         guard !topics.isEmpty else { return true }
         var failed: [(group: Identifier, failure: ClientError)] = []
         for (group, names) in topics {

@@ -34,7 +34,8 @@ enum VerifiableShareConsumer: Tool {
         let properties = try host.clientProperties(arguments)
         let group = try arguments.requiredIdentifier("group-id")
         let strategy = try strategy(arguments)
-        var settings = try ShareConfiguration.named("group-id", else: group.text, arguments, properties)
+        var settings = try ShareConfiguration.named(
+            "group-id", else: group.text, arguments, properties)
         settings.acknowledgementMode = pattern.isEmpty ? .implicit : .explicit
         let client = try host.clientConfiguration(arguments)
         let admin = try await host.admin(arguments)

@@ -107,7 +107,9 @@ enum ConsumerProtocol {
             let topic = try reader.string(Int(max(try reader.int16(), 0)))
             let count = Int(max(try reader.int32(), 0))
             try reader.reserve(elements: count, minimumSize: 4)
-            for _ in 0..<count { owned.append(TopicPartition(Identifier(topic), try reader.int32())) }
+            for _ in 0..<count {
+                owned.append(TopicPartition(Identifier(topic), try reader.int32()))
+            }
         }
         // The first version had no generation.
         return (owned, reader.remaining >= 4 ? try reader.int32() : -1)

@@ -8,7 +8,8 @@ extension Assignor {
     /// - Parameter racks: where the replicas of each partition of a topic are, as far as that is told. Range and the
     ///   sticky ones prefer what is near (KIP-881).
     func assign(
-        _ members: [GroupMember], counts: [Identifier: Int32], racks: [Identifier: [Set<Identifier>]] = [:]
+        _ members: [GroupMember], counts: [Identifier: Int32],
+        racks: [Identifier: [Set<Identifier>]] = [:]
     ) -> [Identifier: [TopicPartition]] {
         let members = members.sorted(by: GroupMember.precedes)
         var result: [Identifier: [TopicPartition]]
@@ -44,7 +45,8 @@ extension Assignor {
     /// Of each topic every member gets neighbouring partitions, the first ones one more. Topics of one size that the
     /// same members read are split alike, near or not: what belongs together meets at one member.
     private static func ranges(
-        _ members: [GroupMember], _ counts: [Identifier: Int32], _ racks: [Identifier: [Set<Identifier>]]
+        _ members: [GroupMember], _ counts: [Identifier: Int32],
+        _ racks: [Identifier: [Set<Identifier>]]
     ) -> [Identifier: [TopicPartition]] {
         var topics: [Audience: [Identifier]] = [:]
         for topic in Set(members.flatMap(\.topics)).sorted() {

@@ -13,7 +13,8 @@ struct StickyAssignment {
     private let readers: [Identifier: [Int]]
 
     init(
-        _ members: [GroupMember], _ counts: [Identifier: Int32], _ racks: [Identifier: [Set<Identifier>]] = [:]
+        _ members: [GroupMember], _ counts: [Identifier: Int32],
+        _ racks: [Identifier: [Set<Identifier>]] = [:]
     ) {
         self.members = members
         owned = Array(repeating: [], count: members.count)
