@@ -56,7 +56,7 @@ struct FailoverHandlingTests {
 
         func requestMetadata(of name: String) throws {
             var (metadata, topic) = (MetadataRequest(), MetadataRequest.MetadataRequestTopic())
-            topic.name = name
+            topic.name = Identifier(name)
             metadata.topics = [topic]
             try request(metadata)
         }

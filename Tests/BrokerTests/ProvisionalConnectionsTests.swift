@@ -47,7 +47,7 @@ struct ProvisionalConnectionsTests {
         as clientID: String = "broker-2"
     ) throws {
         let frame = try encodeRequest(
-            request, version: version, correlationID: 1, clientID: clientID)
+            request, version: version, correlationID: 1, clientID: Identifier(clientID))
         connection.received([frame.suffix(from: 4)], on: connection.connection)
     }
 

@@ -115,7 +115,7 @@ struct ConsumerAssignorTests {
     @Test func `range prefers them too, and keeps topics together that are consumed together`() {
         let one = topic(1, 4, racks: [["x"], ["y"], ["x"], ["y"]])
         let alike = topic(2, 4, racks: one.racks)
-        let racked: [Identifier] = [
+        let racked = [
             member("a", [one, alike], rack: "y"), member("b", [one, alike], rack: "x"),
         ]
         let near = ConsumerAssignor.range.assign(racked, [one, alike])
