@@ -70,7 +70,6 @@ extension RecordFault: CustomStringConvertible {
         case .lengthMismatch: "its length does not match its fields"
         case .invalidLength: "it contains an invalid length"
         case .invalidVarint: "a varint is too long"
-        case .unknownAttributes: "it has unknown attributes"
         case .offsetOutOfOrder: "its offset is out of order"
         case .timestampOverflow: "its timestamp overflows"
         }
