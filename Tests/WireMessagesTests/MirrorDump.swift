@@ -8,6 +8,7 @@ enum MirrorDump {
     static func write(_ value: Any, to json: inout JSONWriter) {
         switch value {
         case let value as String: json.string(value)
+        case let value as Identifier: json.string(value.text)
         case let value as Bool: json.bool(value)
         case let value as Double: json.float64(value)
         case let value as any BinaryInteger: json.integer(Int64(value))

@@ -76,7 +76,7 @@ struct SchemaEncoder {
     ) {
         switch field.type {
         case .structure: if isTagged { out.unsignedVarint(0) } else { out.int8(-1) }
-        case .string: length(-1, isCompact: isCompact, isString: true, to: &out)
+        case .string, .identifier: length(-1, isCompact: isCompact, isString: true, to: &out)
         default: length(-1, isCompact: isCompact, isString: false, to: &out)
         }
     }
@@ -108,7 +108,7 @@ struct SchemaEncoder {
         case .uuid:
             out.uint64(isPlain ? 0 : chance.next())
             out.uint64(isPlain ? 0 : chance.next())
-        case .string:
+        case .string, .identifier:
             let text =
                 isPlain
                 ? "" : ["", "a", "größe", String(repeating: "x", count: 130)][chance.below(4)]
