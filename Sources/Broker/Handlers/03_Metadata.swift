@@ -11,6 +11,23 @@ internal import WireMessages
 enum MetadataHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: MetadataRequest = try scope.request()
+        guard let cluster = scope.shard.cluster, namesUnknownTopic(request, scope) else {
+            return respond(to: request, scope)
+        }
+        // The topic may have been created a moment ago through another broker.
+        let bound = LoopBound(scope, on: scope.shard.loop)
+        cluster.run { $0.barrier.wait { bound.run { respond(to: request, $0) } } }
+    }
+
+    private static func namesUnknownTopic(_ request: MetadataRequest, _ scope: RequestScope) -> Bool
+    {
+        let (image, access) = (scope.shard.image, scope.access)
+        return (request.topics ?? []).contains { topic in
+            topic.name.map { image.topicID(named: $0) == nil && access.canSee(.topic, $0) } ?? false
+        }
+    }
+
+    private static func respond(to request: MetadataRequest, _ scope: RequestScope) {
         let exchange = scope.exchange
         let shard = scope.shard
         let access = scope.access

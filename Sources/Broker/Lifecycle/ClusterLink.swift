@@ -31,6 +31,7 @@ final class ClusterLink {
     let producerIDs: ProducerIDs
     let directoryAssignments: DirectoryAssignments
     let topicCreation: TopicCreation
+    let barrier: MetadataBarrier
     let forwarder: Forwarder
     let isolationMonitor: IsolationMonitor?
     private let enrollment: ControllerEnrollment?
@@ -81,7 +82,10 @@ final class ClusterLink {
         producerIDs = ProducerIDs(node: node, channel: channel)
         directoryAssignments = DirectoryAssignments(node: node, channel: channel)
         topicCreation = TopicCreation(node: node, channel: channel)
-        forwarder = Forwarder(node: node, channel: channel)
+        barrier = MetadataBarrier(
+            loop: loop, logEndOffset: { [weak quorum] in quorum?.raft.log.end ?? .zero },
+            appliedOffset: { publisher.appliedOffset })
+        forwarder = Forwarder(node: node, channel: channel, barrier: barrier)
         isolationMonitor = IsolationMonitor(node: node, shards: shards) { publisher.image }
         enrollment = controller.map { _ in
             ControllerEnrollment(node: node, channel: channel) { publisher.image }
@@ -96,7 +100,10 @@ final class ClusterLink {
                 shard.post { $0.controllerVersions = versions }
             }
         }
-        publisher.appliedMore = { [weak self] in self?.lifecycle?.appliedMore() }
+        publisher.appliedMore = { [weak self] in
+            self?.lifecycle?.appliedMore()
+            self?.barrier.release()
+        }
         if let lifecycle { join(lifecycle) }
         quorum.start()
         snapshots.start()

@@ -19,9 +19,11 @@ final class Forwarder {
     private let node: Node
     private let loop: any Loop
     private let channel: ControllerChannel
+    private let barrier: MetadataBarrier
     private var inFlight = 0
 
-    init(node: Node, channel: ControllerChannel) {
+    init(node: Node, channel: ControllerChannel, barrier: MetadataBarrier) {
+        self.barrier = barrier
         self.node = node
         self.channel = channel
         loop = node.world.metadataLoop
@@ -73,7 +75,9 @@ final class Forwarder {
             frame.int32(Int32(data.count))
             frame.bytes(data)
             let bytes = frame.finish()
-            finish(exchange) { $0.respond(pieces: [.bytes(bytes)]) }
+            barrier.wait { [weak self] in
+                self?.finish(exchange) { $0.respond(pieces: [.bytes(bytes)]) }
+            }
         case .success(let response) where response.errorCode == .notController:
             retry(exchange, deadline)
         case .success(let response):

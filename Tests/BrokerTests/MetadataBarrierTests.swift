@@ -1,0 +1,29 @@
+import Model
+import TestSupport
+import Testing
+
+@testable import Broker
+
+@Suite("MetadataBarrier")
+final class MetadataBarrierTests {
+    private let loop = VirtualLoop()
+    private var applied = Offset(4)
+    private var isReleased = false
+    private lazy var barrier = MetadataBarrier(
+        loop: loop, logEndOffset: { Offset(6) }, appliedOffset: { [unowned self] in applied })
+
+    @Test func `a waiter continues when the last appended record is applied`() {
+        barrier.wait { self.isReleased = true }
+        barrier.release()
+        #expect(!isReleased)
+        applied = Offset(5)
+        barrier.release()
+        #expect(isReleased)
+    }
+
+    @Test func `a waiter continues after the timeout if the records are never committed`() {
+        barrier.wait { self.isReleased = true }
+        loop.run(MetadataBarrier.timeout + .milliseconds(1))
+        #expect(isReleased)
+    }
+}
