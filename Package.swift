@@ -1,5 +1,5 @@
 // swift-tools-version: 6.3
-// The floor plan as a table: one line per room. docs/ARCHITECTURE.md explains it, Tests/House enforces it.
+// The module graph, one entry per module. docs/ARCHITECTURE.md explains the layers, and Tests/House enforces them.
 
 import PackageDescription
 
@@ -15,7 +15,7 @@ let houseSettings: [SwiftSetting] = [
         .when(configuration: .release)),
 ]
 
-/// A room: a library target with the house's settings.
+/// Returns a library target with the project's compiler settings.
 func room(
     _ name: String, _ uses: [Target.Dependency] = [], plugins: [Target.PluginUsage] = [],
     exclude: [String] = []
@@ -25,20 +25,21 @@ func room(
         plugins: plugins)
 }
 
-/// A test room: it may use what the room under test uses.
+/// Returns a test target. It may import the dependencies of the module under test.
 func tests(_ name: String, _ uses: [Target.Dependency], resources: [Resource] = []) -> Target {
     .testTarget(name: name, dependencies: uses, resources: resources, swiftSettings: houseSettings)
 }
 
-/// A library of the system, installed by `make deps`.
+/// Returns a target for a system library, which `make deps` installs.
 func system(_ name: String, _ pkgConfig: String, _ debianPackage: String) -> Target {
     .systemLibrary(
         name: name, path: "Sources/System/\(name)", pkgConfig: pkgConfig,
         providers: [.apt([debianPackage])])
 }
 
-// A simulated world lives on one thread, so references to its objects are counted without locking the bus. Elsewhere
-// `swift_retain` keeps registers that its sibling does not. The linker needs the runtime linked in for that.
+// The simulator is single-threaded, so its release build uses non-atomic reference counting. This is limited to x86-64
+// Linux, because on other platforms `swift_retain` preserves registers that the non-atomic variant does not. The linker
+// can only redirect these symbols if the runtime is linked statically.
 #if arch(x86_64) && os(Linux)
 let countsWithoutLocks: [LinkerSetting] = [
     .unsafeFlags(
@@ -57,7 +58,7 @@ let countsWithoutLocks: [LinkerSetting] = []
 let package = Package(
     name: "martlet",
     targets: [
-        // C targets: each serves one room.
+        // C targets, which the Swift modules below wrap.
         .target(name: "CCRC", cSettings: [.unsafeFlags(["-O3"])]),
         .target(name: "CPlatform"),
         .target(name: "CRE2", linkerSettings: [.linkedLibrary("re2")]),
@@ -68,12 +69,12 @@ let package = Package(
         system("CSnappy", "snappy", "libsnappy-dev"),
         system("COpenSSL", "libcrypto", "libssl-dev"),
 
-        // 0 words
+        // Layer 0: foundation
         room("Bytes", ["CCRC"], exclude: ["Bytes.md"]),
         room("Model", ["Bytes"], exclude: ["Model.md"]),
         room("Ports", ["Bytes", "Model"], exclude: ["Ports.md"]),
 
-        // 1 languages
+        // Layer 1: formats
         room("WireSchema", exclude: ["Grammar.md", "WireSchema.md"]),
         room(
             "Wire", ["Bytes", "Model"], plugins: ["WireGeneratorPlugin"],
@@ -97,7 +98,7 @@ let package = Package(
         room("Records", ["Bytes", "Model", "Compression"], exclude: ["Records.md"]),
         room("Telemetry", ["Bytes", "Model"], exclude: ["Telemetry.md"]),
 
-        // 2 minds
+        // Layer 2: state machines
         room("Raft", ["Bytes", "Model"], exclude: ["Raft.md"]),
         room("Metadata", ["Bytes", "Model", "InternalRecords"], exclude: ["Metadata.md"]),
         room(
@@ -119,7 +120,7 @@ let package = Package(
         room("Shares", ["Model", "Coordination", "Configuration"], exclude: ["Shares.md"]),
         room("Security", ["Bytes", "Model", "Metadata", "SASL"], exclude: ["Security.md"]),
 
-        // 3 hands
+        // Layer 3: I/O
         room(
             "LogStorage", ["Bytes", "Model", "Ports", "Records", "Compression", "ProducerState"],
             exclude: ["LogStorage.md"]),
@@ -129,7 +130,7 @@ let package = Package(
             "Networking", ["Bytes", "Model", "Ports", "Platform", "CPlatform", "CTLS"],
             exclude: ["Networking.md"]),
 
-        // 4 households
+        // Layer 4: drivers
         room(
             "Broker",
             [
@@ -160,7 +161,7 @@ let package = Package(
                 "Patterns", "SASL", "Cryptography", "Platform", "Networking",
             ], exclude: ["Tools.md"]),
 
-        // 5 doors
+        // Layer 5: executables
         .executableTarget(
             name: "martlet",
             dependencies: [

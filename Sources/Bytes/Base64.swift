@@ -1,4 +1,4 @@
-/// Base64 (RFC 4648): with padding, and in the alphabet for addresses without.
+/// Base64 encoding (RFC 4648): the standard alphabet with padding, and the URL-safe alphabet without padding.
 extension SharedBytes {
     /// The bytes as base64, padded to a multiple of four.
     public var base64: String {
@@ -7,10 +7,10 @@ extension SharedBytes {
         return String(decoding: digits, as: UTF8.self)
     }
 
-    /// The bytes in the alphabet for addresses, without padding.
+    /// The bytes as URL-safe base64 without padding.
     public var base64URL: String { String(decoding: digits(in: .url), as: UTF8.self) }
 
-    /// What `text` means as base64 with padding; nil if it is none.
+    /// Decodes padded base64. Returns nil for invalid input.
     public init?(base64 text: some StringProtocol) {
         let digits = Array(text.utf8)
         guard digits.count % 4 == 0 else { return nil }
@@ -19,7 +19,7 @@ extension SharedBytes {
         self.init(digits.dropLast(padding), in: .standard)
     }
 
-    /// What `text` means in the alphabet for addresses, without padding; nil if nothing.
+    /// Decodes URL-safe base64 without padding. Returns nil for invalid input.
     public init?(base64URL text: some StringProtocol) {
         self.init(Array(text.utf8)[...], in: .url)
     }
@@ -53,7 +53,7 @@ extension SharedBytes {
             bits -= 8
             bytes.append(UInt8(truncatingIfNeeded: group >> UInt32(bits)))
         }
-        // Bits that are left over are zero, and less than a digit's, so that bytes have one text only.
+        // Require the canonical encoding: fewer than six leftover bits, all of them zero.
         guard bits < 6, group & (1 << UInt32(bits) - 1) == 0 else { return nil }
         self.init(bytes)
     }
@@ -65,7 +65,7 @@ private struct Base64Alphabet {
 
     let digits: [UInt8]
 
-    /// - Parameter last: the digits of 62 and 63.
+    /// - Parameter last: the characters for the values 62 and 63.
     private init(_ last: String) {
         digits = Array(
             ("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789" + last).utf8)

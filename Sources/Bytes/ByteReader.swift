@@ -1,4 +1,4 @@
-/// Why bytes could not be understood. Every decoder answers hostile input with one of these, never a trap.
+/// An error from decoding bytes. Decoders throw it for any malformed input and never trap.
 public enum DecodeError: Error, Hashable, Sendable {
     /// The input ended early.
     case truncated(needed: Int, available: Int)
@@ -14,7 +14,7 @@ public enum DecodeError: Error, Hashable, Sendable {
     case invalidValue(String)
     /// More array elements than `ByteReader.elementBudget` in one input.
     case tooManyElements
-    /// A version this build does not speak.
+    /// A version that this build does not support.
     case unsupportedVersion(Int)
     /// Bytes left over after a complete value.
     case trailingBytes(Int)
@@ -37,9 +37,9 @@ extension DecodeError: CustomStringConvertible {
     }
 }
 
-/// A cursor over bytes that checks every step. Integers are big-endian.
+/// A bounds-checked cursor over bytes. Integers are big-endian.
 ///
-/// It holds its block alive, so slices taken from it stay valid after it is gone.
+/// Slices returned by the reader retain the underlying buffer, so they may outlive the reader.
 @safe
 public struct ByteReader {
     @usableFromInline let storage: ByteStorage
@@ -47,14 +47,14 @@ public struct ByteReader {
     @usableFromInline let end: Int
     @usableFromInline var cursor: Int = 0
 
-    /// Array elements this input may still hold. Elements are far larger in memory than on the wire (an
-    /// empty struct is one byte there), so the input's size alone does not bound memory.
+    /// The number of array elements that may still be decoded. Elements are far larger in memory than on the wire
+    /// (where an empty struct is one byte), so the input size alone does not bound memory use.
     public var elementBudget: Int
 
     /// The length in bytes of the longest protocol string that has been read.
     public var longestString = 0
 
-    /// The default of `elementBudget`: more than any honest request holds.
+    /// The default `elementBudget`, which is more than any legitimate request needs.
     public static let elementBudgetDefault = 2_000_000
 
     @inlinable
@@ -109,7 +109,7 @@ public struct ByteReader {
         Double(bitPattern: try integer(UInt64.self))
     }
 
-    /// Up to five groups of seven bits, low group first.
+    /// Reads an unsigned varint: up to five groups of seven bits, low group first.
     @inlinable
     public mutating func unsignedVarint() throws(DecodeError) -> UInt32 {
         var value: UInt32 = 0
@@ -124,7 +124,7 @@ public struct ByteReader {
         }
     }
 
-    /// Up to ten groups of seven bits, low group first.
+    /// Reads an unsigned varlong: up to ten groups of seven bits, low group first.
     @inlinable
     public mutating func unsignedVarlong() throws(DecodeError) -> UInt64 {
         var value: UInt64 = 0
@@ -139,7 +139,8 @@ public struct ByteReader {
         }
     }
 
-    /// A varint of one or two bytes, as nearly all of a record are; nil for a longer one and at the end.
+    /// The fast path for one- and two-byte varints, which are the most common in records. Returns nil for a longer
+    /// varint, or if fewer than two bytes remain.
     @inlinable @inline(__always)
     mutating func shortVarint() -> UInt32? {
         guard end - cursor >= 2 else { return nil }
@@ -168,8 +169,8 @@ public struct ByteReader {
         return Int64(bitPattern: raw >> 1) ^ -Int64(bitPattern: raw & 1)
     }
 
-    /// Eight bytes from `distance` bytes ahead on, the first in the lowest bits, without passing over them; nil if
-    /// they are not all there.
+    /// Peeks at the eight bytes that start `distance` bytes ahead, as a little-endian word. Returns nil if they are out
+    /// of bounds.
     @inlinable @inline(__always)
     public func word(ahead distance: Int) -> UInt64? {
         guard distance >= 0, distance <= end - cursor - 8 else { return nil }
@@ -185,7 +186,7 @@ public struct ByteReader {
         return SharedBytes(storage: storage, start: offset + at, count: count)
     }
 
-    /// Passes over `count` bytes.
+    /// Skips `count` bytes.
     @inlinable
     public mutating func skip(_ count: Int) throws(DecodeError) { _ = try advance(count) }
 
@@ -200,7 +201,7 @@ public struct ByteReader {
         return string
     }
 
-    /// The next `count` bytes as text; what of them is no UTF-8 becomes U+FFFD.
+    /// Reads the next `count` bytes as text, replacing invalid UTF-8 with U+FFFD.
     @inlinable
     public mutating func repairedString(_ count: Int) throws(DecodeError) -> String {
         let at = try advance(count)
@@ -208,8 +209,8 @@ public struct ByteReader {
         return unsafe String(decoding: text, as: UTF8.self)
     }
 
-    /// Checks a count of array elements before anything is reserved for them: each takes at least
-    /// `minimumSize` bytes (1 or more) of what is left, and all arrays of an input share `elementBudget`.
+    /// Validates an array's element count before the caller allocates for it. Each element needs at least `minimumSize`
+    /// (1 or more) of the remaining bytes, and all arrays in one input share `elementBudget`.
     @inlinable
     public mutating func reserve(elements count: Int, minimumSize: Int = 1) throws(DecodeError) {
         guard count >= 0 else { throw .invalidLength(count) }

@@ -1,15 +1,14 @@
-/// A block of raw memory with one identity, freed when its last holder lets go.
+/// A reference-counted block of raw memory.
 ///
-/// Frames from the network, batches on their way to disk and encoded answers all live in such blocks, and
-/// travel as `SharedBytes` slices of them, so that handing bytes on never copies them. The bytes lie behind what
-/// counts the holders: one allocation for each block.
+/// Network frames, record batches and encoded responses are stored in such blocks and passed around as `SharedBytes`
+/// slices, without copying. The bytes follow the object header, so each block takes a single allocation.
 @safe
 public struct ByteStorage: @unchecked Sendable {
     // SAFETY: the bytes are valid as long as the buffer lives, which every slice holds. Writers exist only before the
     // block is shared (`ByteWriter`) or where the caller is its single user (`SharedBytes.overwrite`).
     @usableFromInline var buffer: ManagedBuffer<Header, UInt8>
 
-    /// Two words, so that the bytes behind begin at a multiple of 16.
+    /// The buffer header. It is two words long, so that the bytes after it are 16-byte aligned.
     @usableFromInline
     struct Header {
         @usableFromInline let capacity: Int
@@ -31,10 +30,10 @@ public struct ByteStorage: @unchecked Sendable {
         unsafe buffer.withUnsafeMutablePointerToElements { UnsafeMutableRawPointer($0) }
     }
 
-    /// Whether nobody else holds the block.
+    /// Returns true if this is the only reference to the block.
     public mutating func isUnshared() -> Bool { isKnownUniquelyReferenced(&buffer) }
 
-    /// The whole block, for the rooms that talk to the kernel or to a codec.
+    /// The whole block, for modules that call the kernel or a compression library.
     @inlinable
     public var unsafeMutableBytes: UnsafeMutableRawBufferPointer {
         unsafe UnsafeMutableRawBufferPointer(start: base, count: capacity)

@@ -1,9 +1,9 @@
-/// A growing run of bytes with one owner, handed on as `SharedBytes` without a copy. Integers are big-endian.
+/// A growable byte buffer with a single owner, which becomes a `SharedBytes` without a copy. Integers are big-endian.
 @safe
 @frozen
 public struct ByteWriter: ~Copyable {
     @usableFromInline var storage: ByteStorage
-    /// Where the bytes of `storage` begin, and how many there are.
+    /// The cached base address and capacity of `storage`.
     @usableFromInline var base: UnsafeMutableRawPointer
     @usableFromInline var capacity: Int
 
@@ -28,7 +28,7 @@ public struct ByteWriter: ~Copyable {
     /// Counts `count` bytes without storing them.
     public mutating func discard(_ count: Int) { discardedCount += count }
 
-    /// An empty writer with room for `capacity` bytes before it must grow.
+    /// An empty writer with an initial capacity of `capacity` bytes.
     @inlinable
     public init(capacity: Int = 256) {
         let room = max(capacity, 16)
@@ -37,7 +37,7 @@ public struct ByteWriter: ~Copyable {
         self.capacity = room
     }
 
-    /// What was written, without a copy.
+    /// Returns the written bytes without copying them.
     @inlinable
     public consuming func finish() -> SharedBytes {
         SharedBytes(storage: storage, start: 0, count: written)
@@ -81,7 +81,7 @@ public struct ByteWriter: ~Copyable {
     @inlinable public mutating func bool(_ value: Bool) { integer(value ? 1 : 0 as UInt8) }
     @inlinable public mutating func float64(_ value: Double) { integer(value.bitPattern) }
 
-    /// Groups of seven bits, low group first.
+    /// Writes an unsigned varint: groups of seven bits, low group first.
     @inlinable
     public mutating func unsignedVarint(_ value: UInt32) {
         var rest = value
@@ -92,7 +92,7 @@ public struct ByteWriter: ~Copyable {
         integer(UInt8(truncatingIfNeeded: rest))
     }
 
-    /// Groups of seven bits, low group first.
+    /// Writes an unsigned varlong: groups of seven bits, low group first.
     @inlinable
     public mutating func unsignedVarlong(_ value: UInt64) {
         var rest = value
@@ -115,19 +115,19 @@ public struct ByteWriter: ~Copyable {
         unsignedVarlong(UInt64(bitPattern: (value << 1) ^ (value >> 63)))
     }
 
-    /// A copy of `bytes`.
+    /// Appends a copy of `bytes`.
     @inlinable
     public mutating func bytes(_ bytes: SharedBytes) {
         unsafe bytes.withUnsafeBytes { unsafe raw($0) }
     }
 
-    /// A copy of `bytes`.
+    /// Appends a copy of `bytes`.
     @inlinable
     public mutating func bytes(_ bytes: [UInt8]) {
         unsafe bytes.withUnsafeBytes { unsafe raw($0) }
     }
 
-    /// A copy of what `source` points to.
+    /// Appends a copy of the bytes in `source`.
     @inlinable
     public mutating func raw(_ source: UnsafeRawBufferPointer) {
         guard source.count > 0 else { return }
@@ -159,7 +159,7 @@ public struct ByteWriter: ~Copyable {
         unsafe base.storeBytes(of: value.bigEndian, toByteOffset: index, as: T.self)
     }
 
-    /// Forgets everything after the first `count` bytes.
+    /// Discards everything after the first `count` bytes.
     @inlinable
     public mutating func truncate(to count: Int) {
         precondition(count >= 0 && count <= written, "a shorter length")

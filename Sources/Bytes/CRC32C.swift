@@ -2,16 +2,16 @@ internal import CCRC
 
 /// CRC-32C (Castagnoli), the checksum of record batches (KIP-98) and producer snapshots.
 public enum CRC32C {
-    /// The checksum of `bytes`; `from` continues an earlier one.
+    /// Returns the checksum of `bytes`. Pass a previous result as `from` to checksum data incrementally.
     public static func checksum(_ bytes: UnsafeRawBufferPointer, from: UInt32 = 0) -> UInt32 {
         guard let base = bytes.baseAddress else { return from }
         return unsafe martlet_crc32c(from, base, bytes.count)
     }
 
-    /// The ways in which this processor can compute it: 0 is by table, the oracle in tests.
+    /// The implementations that this CPU supports. 0 is the table implementation, which tests use as the reference.
     public static var ways: Range<Int> { 0..<Int(martlet_crc32c_ways()) }
 
-    /// The same checksum in one of `ways`.
+    /// Returns the checksum computed with the implementation `way`, which must be in `ways`.
     public static func checksum(
         _ bytes: UnsafeRawBufferPointer, from: UInt32 = 0, way: Int
     ) -> UInt32 {

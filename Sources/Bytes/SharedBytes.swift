@@ -1,7 +1,7 @@
-/// An immutable run of bytes inside a shared block: a value of three words, cheap to pass and to slice.
+/// An immutable slice of a reference-counted buffer. It is three words in size and cheap to pass and to slice.
 ///
-/// Slicing and copying cost one retain. The bytes do not change while anybody can see them, with one
-/// exception that `overwrite` documents.
+/// Slicing and copying cost one retain. The bytes never change while they are shared; see `overwrite` for in-place
+/// updates.
 public struct SharedBytes: Sendable {
     @usableFromInline let storage: ByteStorage
     @usableFromInline let start: Int
@@ -24,7 +24,7 @@ public struct SharedBytes: Sendable {
         self.init(storage: storage, start: range.lowerBound, count: range.count)
     }
 
-    /// No bytes.
+    /// The empty slice.
     public static let empty = SharedBytes(storage: ByteStorage(capacity: 0), start: 0, count: 0)
 
     /// A copy of `bytes` in a block of its own.
@@ -34,7 +34,7 @@ public struct SharedBytes: Sendable {
         self.init(storage: storage, start: 0, count: bytes.count)
     }
 
-    /// A copy of what `source` points to.
+    /// Creates a copy of the bytes in `source`.
     public init(copying source: UnsafeRawBufferPointer) {
         let storage = ByteStorage(capacity: source.count)
         unsafe storage.unsafeMutableBytes.copyMemory(from: source)
@@ -56,7 +56,7 @@ public struct SharedBytes: Sendable {
         return unsafe storage.base.load(fromByteOffset: start + index, as: UInt8.self)
     }
 
-    /// A slice of the slice. Traps if the range leaves it.
+    /// Returns a sub-slice. Traps if the range is out of bounds.
     @inlinable
     public subscript(range: Range<Int>) -> SharedBytes {
         precondition(range.lowerBound >= 0, "a slice begins inside its parent")
@@ -69,7 +69,7 @@ public struct SharedBytes: Sendable {
     @inlinable
     public func suffix(from index: Int) -> SharedBytes { self[index..<count] }
 
-    /// A big-endian integer at `index`. Traps if it leaves the slice: check `count` first.
+    /// Reads a big-endian integer at `index`. Traps if it is out of bounds, so check `count` first.
     @inlinable
     public func integer<T: FixedWidthInteger>(at index: Int, as type: T.Type = T.self) -> T {
         precondition(
@@ -80,8 +80,8 @@ public struct SharedBytes: Sendable {
 
     /// Overwrites a big-endian integer in place.
     ///
-    /// The caller must be the only user of these bytes: the owner of a request frame before it has handed
-    /// the bytes on. This is how a leader stamps offsets and epochs on a batch without copying it.
+    /// The caller must have exclusive access to these bytes, as the owner of a request frame has before it shares them.
+    /// The leader uses this to set a batch's offset and epoch without copying the batch.
     @inlinable
     public func overwrite<T: FixedWidthInteger>(_ value: T, at index: Int) {
         precondition(
@@ -90,7 +90,7 @@ public struct SharedBytes: Sendable {
             of: value.bigEndian, toByteOffset: start + index, as: T.self)
     }
 
-    /// Lends the bytes for the length of `body`.
+    /// Calls `body` with a pointer to the bytes, which is valid only during the call.
     @inlinable
     public func withUnsafeBytes<R, E: Error>(
         _ body: (UnsafeRawBufferPointer) throws(E) -> R
@@ -106,7 +106,7 @@ public struct SharedBytes: Sendable {
         unsafe self[range].withUnsafeBytes { unsafe CRC32C.checksum($0) }
     }
 
-    /// The bytes as UTF-8, or nil if they are not.
+    /// The bytes as a string, or nil if they are not valid UTF-8.
     public var utf8: String? {
         unsafe withUnsafeBytes { bytes in
             unsafe String(validating: bytes.assumingMemoryBound(to: UInt8.self), as: UTF8.self)

@@ -1,27 +1,27 @@
 public import Bytes
 public import Model
 
-/// Why a client could not do what it was asked to.
+/// An error from a client operation.
 public enum ClientError: Error, Hashable, Sendable {
     /// The configuration names no server, or one that is not `host:port`.
     case invalidServer(String)
-    /// The operation's time limit passed; `cause` is the last failure that was worth retrying.
+    /// The operation timed out. `cause` is the last retriable failure.
     case timedOut(operation: String, limit: Duration, cause: String?)
     /// None of the servers the client knows could be reached within the time limit.
     case unreachable(servers: [String], limit: Duration, cause: String?)
-    /// All servers the client knows take connections and say nothing, as a process does that is stopped.
+    /// All known servers accept connections but send no response, which is typical of a suspended process.
     case unanswered(servers: [String], limit: Duration)
-    /// The connection ended while a request was on its way: whether it was carried out is not known.
+    /// The connection closed while a request was in flight. The server may or may not have processed the request.
     case disconnected(peer: String, cause: String)
-    /// The server does not let this client in, with the reason.
+    /// Authentication with the server failed.
     case notLoggedIn(peer: String, reason: String)
-    /// The server offers no version of the API that this client speaks.
+    /// The client and the server support no common version of the API.
     case unsupportedVersion(api: String, peer: String)
-    /// The server's answer does not follow the protocol.
+    /// The response could not be decoded.
     case malformedAnswer(api: String, DecodeError)
-    /// A record batch that does not follow the format, or is damaged.
+    /// A fetched record batch is malformed or corrupt.
     case damagedBatch(TopicPartition, offset: Offset, reason: String)
-    /// The server refused, with its words where it gave some.
+    /// The server returned an error code, with its error message if the response had one.
     case refused(ErrorCode, message: String?)
     /// The topic has no such partition.
     case unknownPartition(TopicPartition, partitionCount: Int)
@@ -31,24 +31,24 @@ public enum ClientError: Error, Hashable, Sendable {
     case recordTooLarge(size: Int, limit: Int)
     /// The partition has no such offset and `auto.offset.reset` is `none`.
     case offsetOutOfRange(TopicPartition, offset: Offset)
-    /// More work was asked for at once than the named limit allows.
+    /// A limit on concurrent operations was exceeded. `of` names the limit.
     case tooMany(limit: Int, of: String)
-    /// The request does not fit the version of the API that the server speaks.
+    /// The request cannot be encoded in the API version that the server supports.
     case notExpressible(api: String, reason: String)
-    /// Not a regular expression.
+    /// The subscription pattern is not a valid regular expression.
     case invalidPattern(String)
     /// The operation needs a group, and the configuration names none.
     case noGroup
-    /// A share consumer in explicit mode asks for more before it has said what became of so many records.
+    /// A share consumer in explicit acknowledgement mode polled while this many records were unacknowledged.
     case unacknowledged(Int)
-    /// The share consumer was not handed this record, or has said already what is to become of it.
+    /// The record was not delivered to this share consumer, or has already been acknowledged.
     case notHeld(TopicPartition, offset: Offset)
     /// The client has been closed.
     case closed
 }
 
 extension ClientError {
-    /// Whether the same request may be sent again: the failure says nothing about the request itself.
+    /// True if the failure is transient, so that the same request may be retried.
     public var isRetriable: Bool {
         switch self {
         case .disconnected, .unreachable, .unanswered: true
@@ -63,8 +63,8 @@ extension ClientError {
 }
 
 extension ClientError {
-    /// Whether a pause may help. A cluster that could not be reached for the whole time limit has had its
-    /// pauses.
+    /// True if a retry after a backoff may help. False if the cluster was unreachable for the whole timeout, because
+    /// the client has already retried during that time.
     var isWorthPausing: Bool {
         switch self {
         case .unreachable, .unanswered: false
@@ -74,10 +74,10 @@ extension ClientError {
 }
 
 extension ClientError {
-    /// The same for who asked for share groups, of a cluster that has none.
+    /// This error, with an unsupported version reworded to explain that the cluster has share groups disabled.
     var ofShareGroups: ClientError { asked(of: "share") }
 
-    /// Likewise for groups of Kafka Streams.
+    /// This error, with an unsupported version reworded to explain that the cluster has streams groups disabled.
     var ofStreamsGroups: ClientError { asked(of: "streams") }
 
     private func asked(of kind: String) -> ClientError {
@@ -135,7 +135,7 @@ extension ClientError: CustomStringConvertible {
 
     private static func because(_ cause: String?) -> String { cause.map { ": " + $0 } ?? "" }
 
-    /// One sentence for the codes that tools show most; the code's name for the rest.
+    /// Returns a message for the error codes that the tools show most often, and the code's name for all others.
     private static func words(for code: ErrorCode) -> String {
         switch code {
         case .unknownTopicOrPartition: "This server does not host this topic-partition."

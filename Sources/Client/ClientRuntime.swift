@@ -1,7 +1,7 @@
 public import Ports
 
-/// The part of the world a client needs. On Linux it is made of sockets and an epoll loop, in the simulator
-/// of virtual ones.
+/// The event loop, transport and source of randomness that a client runs on. On Linux these are an epoll loop and real
+/// sockets; the simulator supplies virtual ones.
 public struct ClientRuntime: Sendable {
     /// The loop that owns the client. Several clients may share one.
     public let loop: any Loop

@@ -1,7 +1,8 @@
 public import Model
 internal import Ports
 
-/// Reads records: of partitions it is told to read, or, as a member of a group, of those it is assigned.
+/// A client that reads records from manually assigned partitions, or from the partitions that its consumer group
+/// assigns to it. It corresponds to Kafka's `KafkaConsumer`.
 ///
 ///     let consumer = Consumer(configuration, runtime: runtime)
 ///     await consumer.assign([(TopicPartition("orders", 0), .reset(.earliest))])
@@ -12,9 +13,9 @@ internal import Ports
 ///     try await member.subscribe(.topics(["orders"]))
 ///     for try await record in member.records { … }
 ///
-/// Asking for the next records says that those before are done with: that is what is committed by itself, and
-/// before it no partition is given to another member. May be used from any task, but only one at a time waits
-/// for records.
+/// Polling again marks the previously returned records as processed. Auto-commit commits only processed records, and
+/// the consumer does not give up a partition until its returned records are processed. Any task may call the consumer,
+/// but only one poll may be pending at a time.
 public final class Consumer: Sendable {
     fileprivate let desk: LoopBound<ConsumerDesk>
     fileprivate let unread = UnreadRecords()
@@ -27,7 +28,7 @@ public final class Consumer: Sendable {
             ConsumerDesk(configuration, consumer, runtime: runtime), on: runtime.loop)
     }
 
-    /// Reads these partitions and no others.
+    /// Replaces the consumer's assignment with these partitions.
     public func assign(_ assignment: [(partition: TopicPartition, start: StartPosition)]) async {
         let unread = unread.takePlaces()
         await onLoop { desk in
@@ -36,46 +37,48 @@ public final class Consumer: Sendable {
         }
     }
 
-    /// Reads all partitions of these topics without a group, each from where `offsetReset` tells. Topics and
-    /// partitions that are made later are found when the layout is asked for again, after `metadataMaxAge`.
+    /// Reads all partitions of the subscribed topics without joining a group, starting at `offsetReset`. The consumer
+    /// discovers new topics and partitions at the next metadata refresh, after `metadataMaxAge`.
     ///
     /// - Throws: `invalidPattern`, `closed`.
     public func follow(_ subscription: Subscription) async throws(ClientError) {
         try await wish { driver throws(ClientError) in try driver.follow(subscription) }
     }
 
-    /// Goes on elsewhere. False if the partition is not assigned.
+    /// Moves the position in a partition to `start`. Returns false if the partition is not assigned.
     @discardableResult
     public func seek(_ partition: TopicPartition, to start: StartPosition) async -> Bool {
         if start != .current { unread.forget(partition) }
         return await onLoop { $0.driver.seek(partition, to: start) }
     }
 
-    /// Stops fetching of a partition; what was fetched is still handed out. False if it is not assigned.
+    /// Stops fetching from a partition. Polls still return records that were already fetched. Returns false if the
+    /// partition is not assigned.
     @discardableResult
     public func pause(_ partition: TopicPartition) async -> Bool {
         await onLoop { $0.driver.setPaused(partition, true) }
     }
 
-    /// Fetches a paused partition again. False if it is not assigned.
+    /// Resumes fetching from a paused partition. Returns false if the partition is not assigned.
     @discardableResult
     public func resume(_ partition: TopicPartition) async -> Bool {
         await onLoop { $0.driver.setPaused(partition, false) }
     }
 
-    /// The offset of the next record that will be handed out, nil while it is not known.
+    /// Returns the offset of the next record that the consumer will return, or nil if the position is not known yet.
     public func position(of partition: TopicPartition) async -> Offset? {
         if let first = unread.places[partition] { return first }
         return await onLoop { $0.driver.position(of: partition) }
     }
 
-    /// The next records of any partition, in the order of their partition; none if `timeout` passes
-    /// without.
+    /// Returns the next records from any assigned partitions, in offset order within each partition. Returns an empty
+    /// array if no records arrive within `timeout`.
     public func poll(timeout: Duration) async throws(ClientError) -> [ConsumerRecord] {
         try await pollRuns(timeout: timeout).flatMap { $0 }
     }
 
-    /// The same by chunk, none of them empty. What cannot be read ends them, and fails the next poll.
+    /// Like `poll`, but returns one non-empty array per fetched chunk. Decoding stops at a corrupt batch; if records
+    /// precede that batch, they are returned and the next poll throws.
     fileprivate func pollRuns(timeout: Duration) async throws(ClientError) -> [[ConsumerRecord]] {
         let chunks = try await pollChunks(timeout: timeout)
         var runs: [[ConsumerRecord]] = []
@@ -97,8 +100,8 @@ public final class Consumer: Sendable {
         return runs
     }
 
-    /// These chunks were not used, the first of them not from `next` on: they are handed out again, and nothing of
-    /// them is committed.
+    /// Rewinds the consumer over chunks that the application did not process, starting at offset `next` in the first
+    /// chunk. Later polls return these records again, and their offsets are not committed.
     public func giveBack(_ chunks: ArraySlice<FetchedChunk>, from next: Offset) async {
         guard let first = chunks.first else { return }
         var places = [first.partition: next]
@@ -109,7 +112,7 @@ public final class Consumer: Sendable {
         await onLoop { $0.driver.giveBack(from: found) }
     }
 
-    /// The same without taking batches apart.
+    /// Like `poll`, but returns about `limit` bytes of fetched batches without decoding their records.
     public func pollChunks(
         atMost limit: Int = 1 << 20, timeout: Duration
     ) async throws(ClientError) -> [FetchedChunk] {
@@ -123,7 +126,7 @@ public final class Consumer: Sendable {
         return try result.get()
     }
 
-    /// Commits and leaves the group, if it is a member of one, and ends. A poll that waits fails.
+    /// Closes the consumer. A group member first commits its offsets and leaves the group. A pending poll fails.
     public func close() async {
         let unread = unread.takePlaces()
         await withCheckedContinuation { continuation in
@@ -134,8 +137,8 @@ public final class Consumer: Sendable {
         }
     }
 
-    /// For somebody who does not want to wait: polls fail with `closed` from now on, so that whoever reads can close
-    /// the consumer when it is done with what it has; a close that is under way ends at once.
+    /// Makes pending and future polls fail with `closed`, so that the polling task can finish its work and close the
+    /// consumer. If a close is already in progress, it completes immediately.
     public func interrupt() { desk.post { $0.interrupt() } }
 
     fileprivate func wish(
@@ -162,12 +165,12 @@ public final class Consumer: Sendable {
 // MARK: - Groups
 
 extension Consumer {
-    /// How long an operation of the group may take.
+    /// The default timeout of group operations such as offset commits.
     public static let operationLimit = Duration.seconds(60)
 
-    /// Becomes a member of the group with this subscription, or changes it.
+    /// Joins the group with this subscription, or replaces the current subscription.
     ///
-    /// - Throws: `noGroup`, `invalidPattern`, `closed`. What the group itself refuses is thrown by `poll`.
+    /// - Throws: `noGroup`, `invalidPattern`, `closed`. `poll` throws the errors that the coordinator returns.
     public func subscribe(_ subscription: Subscription) async throws(ClientError) {
         try await wish { driver throws(ClientError) in try driver.subscribe(subscription) }
     }
@@ -183,7 +186,7 @@ extension Consumer {
         }
     }
 
-    /// What this consumer reads, ascending.
+    /// The assigned partitions, in ascending order.
     public var assignment: [TopicPartition] { get async { await onLoop { $0.driver.assignment } } }
 
     /// This member's id and its generation or member epoch; nil without a group.
@@ -191,9 +194,10 @@ extension Consumer {
         get async { await onLoop { $0.driver.membership } }
     }
 
-    /// Commits these offsets, or everything that was handed out; of `records`, what it has yielded.
+    /// Commits `offsets`. If `offsets` is nil, commits the position after the records that `poll` has returned or
+    /// `records` has yielded.
     ///
-    /// - Throws: `refused` if the group has gone on without this member, `timedOut`.
+    /// - Throws: `refused` if the group has rebalanced without this member, `timedOut`.
     public func commit(
         _ offsets: [TopicPartition: CommittedOffset]? = nil, within limit: Duration = operationLimit
     ) async throws(ClientError) {
@@ -208,7 +212,8 @@ extension Consumer {
         if let failure { throw failure }
     }
 
-    /// The same without waiting; a failure comes as an event of `rebalances`.
+    /// Commits offsets without waiting for the result, like Kafka's `commitAsync`. A failure is reported as an event in
+    /// `rebalances`.
     public func commitLater(_ offsets: [TopicPartition: CommittedOffset]? = nil) {
         let unread = unread.places
         desk.post { desk in
@@ -216,7 +221,7 @@ extension Consumer {
         }
     }
 
-    /// What the group has committed in these partitions; those without are absent.
+    /// Returns the group's committed offsets for these partitions. Partitions without a committed offset are omitted.
     public func committed(
         _ partitions: [TopicPartition], within limit: Duration = operationLimit
     ) async throws(ClientError) -> [TopicPartition: CommittedOffset] {
@@ -230,12 +235,12 @@ extension Consumer {
         return try result.get()
     }
 
-    /// What happens to this member's partitions. For one listener at a time; asking for the next event says
-    /// that the one before has been dealt with. Partitions to be revoked are given up only then, and assigned
-    /// ones read only then, so the listener may commit or seek first.
+    /// The changes to this member's assignment, for one listener at a time. Requesting the next event marks the
+    /// previous event as handled. The consumer releases revoked partitions and starts fetching assigned partitions only
+    /// after that, so the listener can commit or seek first.
     public var rebalances: Rebalances { Rebalances(consumer: self) }
 
-    /// Ends when the consumer is closed.
+    /// A sequence of rebalance events that ends when the consumer is closed.
     public struct Rebalances: AsyncSequence, Sendable {
         public typealias Element = RebalanceEvent
         public typealias Failure = Never
@@ -243,7 +248,7 @@ extension Consumer {
 
         public func makeAsyncIterator() -> Iterator { Iterator(consumer: consumer) }
 
-        /// Gone, it waits for nobody any more.
+        /// An iterator over rebalance events. Once it is deallocated, rebalances no longer wait for a listener.
         public final class Iterator: AsyncIteratorProtocol, Sendable {
             private let consumer: Consumer
 
@@ -266,10 +271,10 @@ extension Consumer {
 }
 
 extension Consumer {
-    /// The records as they come, without end. Whoever stops and asks again goes on behind the last one.
+    /// An unbounded sequence of the consumed records. A new iteration resumes after the last yielded record.
     public var records: Records { Records(consumer: self) }
 
-    /// An endless sequence of records; it ends by a failure, `closed` being one.
+    /// An unbounded sequence of records. It ends only by throwing an error, such as `closed`.
     public struct Records: AsyncSequence, Sendable {
         public typealias Element = ConsumerRecord
         public typealias Failure = ClientError
@@ -279,7 +284,7 @@ extension Consumer {
 
         public struct Iterator: AsyncIteratorProtocol {
             fileprivate let consumer: Consumer
-            /// How long one poll waits; there is always another.
+            /// The timeout of each poll. The iterator polls again after a timeout.
             private static let pollLength = Duration.seconds(60)
 
             fileprivate init(consumer: Consumer) { self.consumer = consumer }

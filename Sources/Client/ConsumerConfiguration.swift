@@ -1,44 +1,45 @@
 public import Model
 
-/// Where to begin in a partition for which there is no position.
+/// The policy for choosing the start offset in a partition that has no valid position.
 public enum OffsetReset: Hashable, Sendable {
     case earliest
     case latest
-    /// The first record at or after this time; the end if there is none.
+    /// The first record at or after this timestamp, or the end of the log if there is none.
     case timestamp(Timestamp)
-    /// The first record of the time before now; the end if there is none (KIP-1106).
+    /// The first record at or after the current time minus this duration, or the end of the log if there is none
+    /// (KIP-1106).
     case byDuration(Duration)
-    /// Nowhere: it is an error.
+    /// No reset. A missing or out-of-range position is an error.
     case none
 }
 
-/// Which records of transactions are returned.
+/// The visibility of transactional records: all records, or only those of committed transactions.
 public enum IsolationLevel: Int8, Hashable, Sendable {
     case readUncommitted = 0
     case readCommitted = 1
 }
 
-/// How a consumer fetches. Names in brackets are Kafka's.
+/// The settings of a consumer. Names in brackets are the corresponding Kafka consumer properties.
 public struct ConsumerConfiguration: Hashable, Sendable {
     /// [`auto.offset.reset`]
     public var offsetReset: OffsetReset = .latest
     /// [`isolation.level`]
     public var isolationLevel: IsolationLevel = .readUncommitted
-    /// A broker waits until it has so much [`fetch.min.bytes`]
+    /// The number of bytes a broker accumulates before it responds to a fetch [`fetch.min.bytes`].
     public var minBytes: Int = 1
-    /// or so long [`fetch.max.wait.ms`].
+    /// The maximum time a broker waits for `minBytes` to accumulate [`fetch.max.wait.ms`].
     public var maxWait: Duration = .milliseconds(500)
-    /// Most bytes of one answer [`fetch.max.bytes`].
+    /// The maximum number of bytes in a fetch response [`fetch.max.bytes`].
     public var maxBytes: Int = 50 << 20
-    /// Most bytes of one partition in an answer [`max.partition.fetch.bytes`].
+    /// The maximum number of bytes per partition in a fetch response [`max.partition.fetch.bytes`].
     public var partitionMaxBytes: Int = 1 << 20
     /// Whether batches are checked against their checksum [`check.crcs`].
     public var checksCRC: Bool = true
-    /// Whether asking for an unknown topic makes it [`allow.auto.create.topics`].
+    /// Whether a metadata request for an unknown topic may create the topic [`allow.auto.create.topics`].
     public var createsTopics: Bool = true
-    /// Where this client runs, for fetching from a near replica (KIP-392) [`client.rack`].
+    /// The client's rack, used to fetch from the closest replica (KIP-392) [`client.rack`].
     public var rack: Identifier = ""
-    /// The group whose member this is, or under whose name it commits.
+    /// The consumer group that this consumer joins or commits offsets for.
     public var group: GroupConfiguration?
 
     public init() {}

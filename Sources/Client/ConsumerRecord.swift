@@ -2,13 +2,13 @@ public import Bytes
 public import Model
 public import Records
 
-/// A record that was read.
+/// A record fetched from a partition.
 public struct ConsumerRecord: Hashable, Sendable {
     public let partition: TopicPartition
     public let offset: Offset
     public let timestamp: Timestamp
     public let timestampType: TimestampType
-    /// The leadership under which it was written, `.none` if unknown.
+    /// The leader epoch in which the record was written, or `.none` if unknown.
     public let leaderEpoch: LeaderEpoch
     public let key: SharedBytes?
     public let value: SharedBytes?

@@ -1,54 +1,54 @@
 public import Model
 
-/// How a consumer is a member of its group. Names in brackets are Kafka's.
+/// The group membership settings of a consumer. Names in brackets are the corresponding Kafka consumer properties.
 public struct GroupConfiguration: Hashable, Sendable {
-    /// Who decides which member gets what [`group.protocol`].
+    /// The rebalance protocol, which determines where assignments are computed [`group.protocol`].
     public enum GroupProtocol: String, Hashable, Sendable {
-        /// A member that the group elects, in rounds of joining.
+        /// The group leader, one of the members, computes the assignment in a JoinGroup and SyncGroup round.
         case classic
-        /// The coordinator, member by member (KIP-848).
+        /// The coordinator computes the assignment and reconciles each member separately (KIP-848).
         case consumer
     }
 
     /// [`group.id`]
     public var id: Identifier
     public var groupProtocol: GroupProtocol = .classic
-    /// What this member can assign by, most wanted first [`partition.assignment.strategy`]. Partitions move
-    /// without stopping the others only if all of these are cooperative.
+    /// The assignors this member supports, in order of preference [`partition.assignment.strategy`]. Rebalances are
+    /// cooperative only if all of these assignors are cooperative.
     public var assignors: [Assignor] = [.cooperativeSticky]
-    /// The coordinator's assignor; nil: its default [`group.remote.assignor`].
+    /// The server-side assignor, or nil for the coordinator's default [`group.remote.assignor`].
     public var remoteAssignor: String?
-    /// Makes the membership survive a restart within the session (KIP-345) [`group.instance.id`].
+    /// The static member ID. A static member keeps its membership if it restarts within the session timeout (KIP-345)
+    /// [`group.instance.id`].
     public var instanceID: Identifier?
     /// How long the coordinator waits for a heartbeat of a classic member [`session.timeout.ms`].
     public var sessionTimeout: Duration = .seconds(45)
-    /// How often a classic member says that it lives [`heartbeat.interval.ms`].
+    /// The interval between the heartbeats of a classic member [`heartbeat.interval.ms`].
     public var heartbeatInterval: Duration = .seconds(3)
-    /// How long the application may be busy between two polls. It is also how long others wait for this
-    /// member to give partitions up [`max.poll.interval.ms`].
+    /// The maximum time between two polls. It is also the rebalance timeout: how long the group waits for this member
+    /// to revoke partitions [`max.poll.interval.ms`].
     public var maxPollInterval: Duration = .minutes(5)
-    /// Whether offsets of records that the application is done with are committed by themselves
-    /// [`enable.auto.commit`].
+    /// Whether the consumer periodically commits the offsets of processed records [`enable.auto.commit`].
     public var commitsAutomatically: Bool = true
-    /// How often [`auto.commit.interval.ms`].
+    /// The interval between automatic commits [`auto.commit.interval.ms`].
     public var autoCommitInterval: Duration = .seconds(5)
-    /// How long `close` waits for the last commit and the goodbye.
+    /// How long `close` waits to commit the final offsets and leave the group.
     public var closeTimeout: Duration = .seconds(30)
 
     public init(id: Identifier) { self.id = id }
 }
 
-/// How a classic group shares its partitions out, by Kafka's names.
+/// A partition assignment strategy for classic groups. Raw values are Kafka's assignor names.
 public enum Assignor: String, Hashable, Sendable, CaseIterable {
-    /// Of each topic, neighbouring partitions.
+    /// Assigns each member a contiguous range of the partitions of each topic.
     case range
-    /// One by one in a circle.
+    /// Assigns partitions to the members in round-robin order.
     case roundRobin = "roundrobin"
-    /// Evenly, moving as little as possible.
+    /// Balances the assignment while moving as few partitions as possible.
     case sticky
-    /// The same, and what need not move is read on while the rest does (KIP-429).
+    /// Like `sticky`, but members keep consuming the partitions that do not move during a rebalance (KIP-429).
     case cooperativeSticky = "cooperative-sticky"
 
-    /// Whether members keep what they own while they join.
+    /// True if members keep their partitions while they rejoin.
     var isCooperative: Bool { self == .cooperativeSticky }
 }

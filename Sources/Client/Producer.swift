@@ -2,29 +2,29 @@ internal import Model
 internal import Ports
 internal import Synchronization
 
-/// Writes records: gathers them into batches, sends those to their partitions' leaders and sends them again
-/// after a failure, without loss, duplicates or reordering as long as it is idempotent (the default).
+/// A client that batches records, sends the batches to the partition leaders and retries failed sends. It corresponds
+/// to Kafka's `KafkaProducer`. With idempotence enabled (the default), retries cause no loss, duplicates or reordering.
 ///
 ///     let producer = Producer(configuration, runtime: runtime)
 ///     let place = try await producer.send(ProducerRecord(topic: "orders", value: bytes))
 ///
-/// May be used from any task. Records that one task gives to it one after the other are written in that
+/// Any task may call the producer. Records that one task sends in sequence are written to their partition in that
 /// order.
 public final class Producer: Sendable {
-    /// What a record's fate is told to.
+    /// A callback that receives the result of sending a record.
     typealias Completion = @Sendable (Result<RecordMetadata, ClientError>) -> Void
 
-    /// A record on its way to the loop.
+    /// A record that is being passed from the calling task to the event loop.
     struct Given: Sendable {
         let record: ProducerRecord
-        /// Run once it is in the buffer, or has failed.
+        /// Called once the record has been appended to the buffer or has failed.
         var whenTaken: (@Sendable () -> Void)?
         let completion: Completion
     }
 
     private let runtime: ClientRuntime
     private let desk: LoopBound<ProducerDesk>
-    /// Records given since the loop last looked: many come in one letter.
+    /// Records that the event loop has not picked up yet. A single task posted to the loop drains all of them.
     private let inbox = Mutex<[Given]>([])
 
     public init(
@@ -36,7 +36,7 @@ public final class Producer: Sendable {
         self.desk = LoopBound(desk, on: runtime.loop)
     }
 
-    /// Writes a record and waits until it counts as written (`acks`).
+    /// Sends a record and waits until it is acknowledged as `acks` requires.
     public func send(_ record: ProducerRecord) async throws(ClientError) -> RecordMetadata {
         let result = await withCheckedContinuation { continuation in
             let given = Given(
@@ -47,9 +47,9 @@ public final class Producer: Sendable {
         return try result.get()
     }
 
-    /// Gives records to the producer and waits only until it has taken them all into its buffer: the way to
-    /// write fast. `onDelivery` is told what became of each, by its index; it runs on the client's loop and
-    /// must not block.
+    /// Appends records to the producer's buffer without waiting for acknowledgements. Use this method for high
+    /// throughput. `onDelivery` receives each record's index and result. It runs on the client's event loop and must
+    /// not block.
     public func enqueue(
         _ records: [ProducerRecord],
         onDelivery: @escaping @Sendable (Int, Result<RecordMetadata, ClientError>) -> Void
@@ -82,14 +82,15 @@ public final class Producer: Sendable {
         }
     }
 
-    /// Sends what waits without lingering, and waits until all records given so far are done with.
+    /// Sends all buffered records without lingering, and waits until every record sent so far is acknowledged or has
+    /// failed.
     public func flush() async {
         await withCheckedContinuation { continuation in
             desk.post { $0.flush { continuation.resume() } }
         }
     }
 
-    /// Writes what was given, then ends. Records given later fail.
+    /// Flushes the buffered records and closes the producer. Later sends fail.
     public func close() async {
         await flush()
         await withCheckedContinuation { continuation in

@@ -1,49 +1,48 @@
 public import Compression
 public import Model
 
-/// When a record counts as written.
+/// The acknowledgement that the producer requires before it considers a record written.
 public enum Acks: Int16, Hashable, Sendable {
-    /// Once it has been sent: no answer is asked for.
+    /// No acknowledgement. The record counts as written once it is sent, and the broker sends no response.
     case none = 0
-    /// Once the leader has it.
+    /// The leader has appended the record.
     case leader = 1
-    /// Once every in-sync replica has it.
+    /// All in-sync replicas have the record.
     case all = -1
 }
 
-/// How a producer gathers and sends records. Names in brackets are Kafka's.
+/// The settings of a producer. Names in brackets are the corresponding Kafka producer properties.
 public struct ProducerConfiguration: Hashable, Sendable {
     /// [`acks`]
     public var acks: Acks = .all
-    /// Brokers drop what they have already written, and keep the order (KIP-98) [`enable.idempotence`].
-    /// Needs `acks` all; ignored with less.
+    /// Whether batches carry sequence numbers, so that brokers discard duplicates and preserve order (KIP-98)
+    /// [`enable.idempotence`]. Ignored unless `acks` is `all`.
     public var isIdempotent: Bool = true
     /// A batch is sent once it has grown to this size [`batch.size`].
     public var batchBytes: Int = 16 << 10
-    /// or is this old [`linger.ms`].
+    /// The maximum time a batch waits for more records before it is sent [`linger.ms`].
     public var linger: Duration = .milliseconds(5)
-    /// All records that wait for their acknowledgement together [`buffer.memory`].
+    /// The maximum total size in bytes of all unacknowledged records [`buffer.memory`].
     public var bufferBytes: Int = 32 << 20
-    /// How long a full buffer or unknown topic may hold up a record [`max.block.ms`].
+    /// How long a record may wait for buffer space or for topic metadata [`max.block.ms`].
     public var blockMax: Duration = .seconds(60)
     /// How long a record may wait for its acknowledgement, from when it was given to the producer
     /// [`delivery.timeout.ms`].
     public var deliveryTimeout: Duration = .seconds(120)
-    /// The largest request [`max.request.size`].
+    /// The maximum size of a request in bytes [`max.request.size`].
     public var requestBytesMax: Int = 1 << 20
-    /// Requests under way to one broker, 1 to 5
-    /// [`max.in.flight.requests.per.connection`].
+    /// The maximum number of in-flight requests per broker, from 1 to 5 [`max.in.flight.requests.per.connection`].
     public var inFlightMax: Int = 5
     /// [`compression.type`]
     public var compression: CompressionCodec = .none
 
-    /// The records belong to transactions of this id, which somebody else begins and ends: nothing is sent before
-    /// `ClientDriver.beginTransaction`.
+    /// The transactional ID. The caller begins and ends the transactions itself; the producer sends nothing before
+    /// `ClientDriver.beginTransaction` is called.
     public var transactionalID: Identifier?
 
     public init() {}
 
-    /// The most requests under way for which a broker can still tell duplicates (KIP-98).
+    /// The maximum number of in-flight requests for which a broker can still detect duplicates (KIP-98).
     public static let inFlightLimit = 5
 
     /// Whether batches carry a producer id and sequence numbers.

@@ -5,12 +5,12 @@ public import Records
 /// A record to be written.
 public struct ProducerRecord: Hashable, Sendable {
     public var topic: Identifier
-    /// Nil: by the key, or where the producer likes.
+    /// The target partition. If nil, the producer hashes the key, or uses the sticky partitioner if there is no key.
     public var partition: Int32?
     public var key: SharedBytes?
     public var value: SharedBytes?
     public var headers: [RecordHeader]
-    /// Nil: the time at which it is given to the producer.
+    /// The record's timestamp. If nil, the producer uses the time at which it receives the record.
     public var timestamp: Timestamp?
 
     public init(
@@ -26,12 +26,12 @@ public struct ProducerRecord: Hashable, Sendable {
     }
 }
 
-/// Where a record was written.
+/// The partition, offset and append time of an acknowledged record.
 public struct RecordMetadata: Hashable, Sendable {
     public let partition: TopicPartition
-    /// `.none` if the broker was not asked to answer (acks 0), or did not tell.
+    /// The record's offset, or `.none` with `acks=0` or if the broker returned no offset.
     public let offset: Offset
-    /// The broker's time if the topic uses it, else `.none`.
+    /// The broker's append time if the topic uses `LogAppendTime`, otherwise `.none`.
     public let appendTime: Timestamp
 
     public init(partition: TopicPartition, offset: Offset, appendTime: Timestamp) {

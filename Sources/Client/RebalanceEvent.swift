@@ -1,24 +1,25 @@
 public import Model
 
-/// What happened to the partitions of a consumer that is a member of a group.
+/// A change to a group member's assignment, or the failure of a background commit.
 public enum RebalanceEvent: Hashable, Sendable {
-    /// These are read from now on, each from its committed offset.
+    /// These partitions were assigned. The consumer reads each from its committed offset.
     case assigned([TopicPartition])
-    /// These go to others as soon as this event has been dealt with. Offsets may still be committed.
+    /// These partitions will be released once the listener has handled this event. Their offsets can still be
+    /// committed.
     case revoked([TopicPartition])
-    /// These went to others already: the group has gone on without this member.
+    /// These partitions may already belong to other members, because the group rebalanced without this member.
     case lost([TopicPartition])
-    /// Offsets could not be committed behind the application's back.
+    /// An automatic or asynchronous offset commit failed.
     case commitFailed(ClientError)
 }
 
-/// A committed place in a partition.
+/// A committed offset with its leader epoch and metadata, like Kafka's `OffsetAndMetadata`.
 public struct CommittedOffset: Hashable, Sendable {
     /// The next offset to read.
     public var offset: Offset
-    /// The epoch of the record before it, `.none` if it is not known (KIP-320).
+    /// The leader epoch of the last consumed record, or `.none` if unknown (KIP-320).
     public var leaderEpoch: LeaderEpoch
-    /// The committer's own words.
+    /// An application-defined string stored with the offset.
     public var metadata: String
 
     public init(_ offset: Offset, leaderEpoch: LeaderEpoch = .none, metadata: String = "") {

@@ -1,4 +1,4 @@
-/// Where a server listens, as configurations write it: `host:port`, IPv6 hosts in brackets.
+/// A server's address in the form `host:port`. An IPv6 host is enclosed in brackets.
 public struct ServerAddress: Hashable, Sendable, CustomStringConvertible {
     public let host: String
     public let port: UInt16
@@ -23,7 +23,7 @@ public struct ServerAddress: Hashable, Sendable, CustomStringConvertible {
         self.init(host: String(host), port: port)
     }
 
-    /// Parses a comma-separated list, as `bootstrap.servers` holds it. Throws for an empty one.
+    /// Parses a comma-separated list in the format of `bootstrap.servers`. Throws `invalidServer` if the list is empty.
     public static func list(_ text: String) throws(ClientError) -> [ServerAddress] {
         var servers: [ServerAddress] = []
         for part in text.split(separator: ",") {

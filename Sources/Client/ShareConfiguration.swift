@@ -1,20 +1,20 @@
 public import Model
 
-/// How a share consumer reads (KIP-932). Names in brackets are Kafka's.
+/// The settings of a share consumer (KIP-932). Names in brackets are the corresponding Kafka consumer properties.
 public struct ShareConfiguration: Hashable, Sendable {
-    /// Who says what became of records [`share.acknowledgement.mode`].
+    /// The way in which delivered records are acknowledged [`share.acknowledgement.mode`].
     public enum AcknowledgementMode: String, Hashable, Sendable {
-        /// Asking for more, or committing, accepts all that was handed out.
+        /// The next poll or commit accepts all delivered records.
         case implicit
-        /// The application, record by record, before it asks for more.
+        /// The application must acknowledge each record before it polls again.
         case explicit
     }
 
-    /// How many records a leader gives at once [`share.acquire.mode`] (KIP-1206).
+    /// The way in which a leader limits the records acquired by one fetch [`share.acquire.mode`] (KIP-1206).
     public enum AcquireMode: Int8, Hashable, Sendable {
-        /// Whole batches, even if they have more records than asked for.
+        /// The leader acquires whole batches, even if that exceeds the requested record count.
         case batchOptimized = 0
-        /// No more than asked for.
+        /// The leader never exceeds the requested record count.
         case recordLimit = 1
     }
 
@@ -22,24 +22,23 @@ public struct ShareConfiguration: Hashable, Sendable {
     public var groupID: Identifier
     public var acknowledgementMode: AcknowledgementMode = .implicit
     public var acquireMode: AcquireMode = .batchOptimized
-    /// Most records of one poll [`max.poll.records`].
+    /// The maximum number of records that one poll returns [`max.poll.records`].
     public var maxPollRecords: Int = 500
-    /// A leader waits until it has so much [`fetch.min.bytes`]
+    /// The number of bytes a leader accumulates before it responds to a fetch [`fetch.min.bytes`].
     public var minBytes: Int = 1
-    /// or so long [`fetch.max.wait.ms`].
+    /// The maximum time a leader waits for `minBytes` to accumulate [`fetch.max.wait.ms`].
     public var maxWait: Duration = .milliseconds(500)
-    /// Most bytes of one answer [`fetch.max.bytes`].
+    /// The maximum number of bytes in a fetch response [`fetch.max.bytes`].
     public var maxBytes: Int = 50 << 20
     /// Whether batches are checked against their checksum [`check.crcs`].
     public var checksCRC: Bool = true
-    /// Whether asking for an unknown topic makes it [`allow.auto.create.topics`].
+    /// Whether a metadata request for an unknown topic may create the topic [`allow.auto.create.topics`].
     public var createsTopics: Bool = true
-    /// Where this client runs [`client.rack`].
+    /// The client's rack [`client.rack`].
     public var rack: Identifier = ""
-    /// How long the application may be busy between two polls before the group goes on without it
-    /// [`max.poll.interval.ms`].
+    /// The maximum time between two polls before the consumer leaves the group [`max.poll.interval.ms`].
     public var maxPollInterval: Duration = .minutes(5)
-    /// How long `close` waits for the last acknowledgements and the goodbye.
+    /// How long `close` waits to send the final acknowledgements and leave the group.
     public var closeTimeout: Duration = .seconds(30)
 
     public init(groupID: Identifier) { self.groupID = groupID }

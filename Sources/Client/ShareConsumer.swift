@@ -1,8 +1,9 @@
 public import Model
 internal import Ports
 
-/// Reads records as a member of a share group (KIP-932): the members take records from the same partitions, each
-/// record is lent to one of them at a time, and comes again if it is not acknowledged before its lock ends.
+/// A client that reads records as a member of a share group (KIP-932). It corresponds to Kafka's `KafkaShareConsumer`.
+/// Members consume from the same partitions. Each record is acquired by one member at a time, and is redelivered if it
+/// is not acknowledged before its acquisition lock expires.
 ///
 ///     let consumer = ShareConsumer(client, share: ShareConfiguration(groupID: "mail"), runtime: runtime)
 ///     try await consumer.subscribe(["letters"])
@@ -10,8 +11,8 @@ internal import Ports
 ///         for letter in try await consumer.poll(timeout: .seconds(60)) { … }
 ///     }
 ///
-/// Asking for the next records accepts those before, or, in explicit mode, needs an `acknowledge` of each. May be
-/// used from any task, but only one at a time waits for records.
+/// In implicit mode, each poll accepts the records of the previous poll. In explicit mode, the application must call
+/// `acknowledge` for each record first. Any task may call the consumer, but only one poll may be pending at a time.
 public final class ShareConsumer: Sendable {
     private let desk: LoopBound<ShareDesk>
 
@@ -21,17 +22,17 @@ public final class ShareConsumer: Sendable {
         desk = LoopBound(ShareDesk(configuration, share, runtime: runtime), on: runtime.loop)
     }
 
-    /// Becomes a member of the group that reads these topics, or changes them. What the group itself refuses is
-    /// thrown by `poll`.
+    /// Joins the group with a subscription to these topics, or replaces the current subscription. `poll` throws the
+    /// errors that the coordinator returns.
     ///
     /// - Throws: `closed`.
     public func subscribe(_ topics: [Identifier]) async throws(ClientError) {
         try await wish { driver throws(ClientError) in try driver.subscribeShared(topics) }
     }
 
-    /// The next records, at most `max.poll.records`; none if `timeout` passes without.
+    /// Returns up to `max.poll.records` records, or an empty array if none arrive within `timeout`.
     ///
-    /// - Throws: `unacknowledged` in explicit mode; what the group or a leader refuses.
+    /// - Throws: `unacknowledged` in explicit mode, or an error returned by the coordinator or a partition leader.
     public func poll(timeout: Duration) async throws(ClientError) -> [ShareRecord] {
         let result = await withCheckedContinuation { continuation in
             desk.post { desk in
@@ -41,16 +42,17 @@ public final class ShareConsumer: Sendable {
         return try result.get()
     }
 
-    /// Says what is to become of a record of the last poll. It is sent with the next poll, or by `commit`.
+    /// Acknowledges a record from the last poll. The next poll or `commit` sends the acknowledgement.
     ///
-    /// - Throws: `notHeld` for any other record, or for one of which it has been said already.
+    /// - Throws: `notHeld` if the record is not from the last poll or has already been acknowledged.
     public func acknowledge(
         _ record: ShareRecord, as type: AcknowledgeType = .accept
     ) async throws(ClientError) {
         try await acknowledge([(record, type)])
     }
 
-    /// The same for several records; the first that is not held ends it.
+    /// Acknowledges several records in order. Stops and throws `notHeld` at the first record that the consumer does not
+    /// hold.
     public func acknowledge(
         _ records: [(record: ShareRecord, type: AcknowledgeType)]
     ) async throws(ClientError) {
@@ -61,7 +63,8 @@ public final class ShareConsumer: Sendable {
         }
     }
 
-    /// Sends what was acknowledged, in implicit mode everything that was handed out. Answers with what became of it.
+    /// Sends the pending acknowledgements and returns their results. In implicit mode, accepts all delivered records
+    /// first.
     @discardableResult
     public func commit(
         within limit: Duration = Consumer.operationLimit
@@ -73,19 +76,21 @@ public final class ShareConsumer: Sendable {
         }
     }
 
-    /// The same without waiting; `takeOutcomes` tells what became of it.
+    /// Like `commit`, but does not wait. `takeOutcomes` returns the results.
     public func commitLater() {
         desk.post { $0.driver.commitShared(within: Consumer.operationLimit) { _ in } }
     }
 
-    /// What became of acknowledgements since the last call; they are kept from the first one on.
+    /// Returns the acknowledgement results since the previous call. The consumer starts collecting results at the first
+    /// call.
     public func takeOutcomes() async -> [AcknowledgementOutcome] {
         await withCheckedContinuation { continuation in
             desk.post { continuation.resume(returning: $0.takeOutcomes()) }
         }
     }
 
-    /// Sends what was acknowledged, gives all other records back and leaves the group. A poll that waits fails.
+    /// Sends the pending acknowledgements, releases all other acquired records and leaves the group. A pending poll
+    /// fails.
     public func close() async {
         await withCheckedContinuation { continuation in
             desk.post { $0.close { continuation.resume() } }

@@ -1,9 +1,10 @@
 public import Model
 
-/// A record that a share group has lent to this consumer, until it is acknowledged or the lock on it ends.
+/// A record that this share consumer has acquired. The consumer holds it until it is acknowledged or its acquisition
+/// lock expires.
 public struct ShareRecord: Hashable, Sendable {
     public let record: ConsumerRecord
-    /// How often it has been delivered, this time included.
+    /// The number of times the record has been delivered, including this delivery.
     public let deliveryCount: Int16
 
     public init(_ record: ConsumerRecord, deliveryCount: Int16) {
@@ -12,28 +13,28 @@ public struct ShareRecord: Hashable, Sendable {
     }
 }
 
-/// What is to become of a record. Numbers are those of the wire.
+/// The type of an acknowledgement. Raw values are the values in the wire protocol.
 public enum AcknowledgeType: Int8, Hashable, Sendable, CaseIterable {
-    /// It is done with.
+    /// The record was processed successfully.
     case accept = 1
-    /// It is to be delivered again, to any member.
+    /// The record becomes available for redelivery to any member.
     case release = 2
-    /// It is never to be delivered again.
+    /// The record cannot be processed and is never redelivered.
     case reject = 3
-    /// The lock on it begins anew; `poll` hands it out again (KIP-1222).
+    /// The acquisition lock is renewed, and `poll` returns the record again (KIP-1222).
     case renew = 4
 }
 
-/// What became of acknowledgements of one partition.
+/// The result of sending acknowledgements for one partition.
 public struct AcknowledgementOutcome: Hashable, Sendable {
     public let partition: TopicPartition
-    /// Ascending; each range is of one type.
+    /// The acknowledged offset ranges in ascending order. Each range has a single acknowledgement type.
     public let ranges: [AcknowledgedRange]
-    /// Nil: they hold. Else the records are delivered again, to anybody.
+    /// The error, or nil on success. After a failure the records may be redelivered to any member.
     public let failure: ClientError?
 }
 
-/// Neighbouring records that were acknowledged alike.
+/// A range of consecutive offsets with the same acknowledgement type.
 public struct AcknowledgedRange: Hashable, Sendable {
     public let offsets: ClosedRange<Offset>
     public let type: AcknowledgeType

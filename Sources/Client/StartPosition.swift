@@ -1,9 +1,9 @@
 public import Model
 
-/// Where to begin, or go on, in a partition.
+/// The position at which a consumer starts or resumes reading a partition.
 public enum StartPosition: Hashable, Sendable {
     case offset(Offset)
     case reset(OffsetReset)
-    /// Where the consumer stands already; if it does not, as `auto.offset.reset` says.
+    /// The consumer's current position. If it has none, `auto.offset.reset` applies.
     case current
 }

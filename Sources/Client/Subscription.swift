@@ -1,19 +1,19 @@
 public import Model
 
-/// Which topics a member of a group reads.
+/// The topics that a consumer subscribes to.
 public enum Subscription: Hashable, Sendable {
     case topics([Identifier])
-    /// Every topic whose whole name matches; new ones join by themselves. Under the protocol `consumer` the
-    /// coordinator matches, by RE2.
+    /// All topics whose whole name matches the regular expression, including topics created later. With the `consumer`
+    /// group protocol, the coordinator evaluates the pattern using RE2 syntax.
     case pattern(Identifier)
 }
 
-/// A subscription in use.
+/// An active subscription with its compiled pattern.
 struct SubscribedTopics {
     let subscription: Subscription
     private let regex: Regex<AnyRegexOutput>?
 
-    /// - Throws: `invalidPattern` for a pattern that is not one.
+    /// - Throws: `invalidPattern` if the pattern is not a valid regular expression.
     init(_ subscription: Subscription) throws(ClientError) {
         switch subscription {
         case .topics(let names):
@@ -25,8 +25,8 @@ struct SubscribedTopics {
         }
     }
 
-    /// The topics as far as the layout tells, ascending. Topics that are named count even if they are not
-    /// known yet; internal topics match no pattern.
+    /// Returns the sorted names of the subscribed topics. Explicitly named topics are included even if the metadata
+    /// does not contain them yet. A pattern never matches internal topics.
     func names(_ metadata: MetadataCache) -> [Identifier] {
         guard let regex else {
             guard case .topics(let names) = subscription else { return [] }

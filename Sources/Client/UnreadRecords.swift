@@ -1,18 +1,18 @@
 internal import Model
 internal import Synchronization
 
-/// What a poll has brought and `Consumer.records` has not yielded yet. The application has not seen it, so nothing of
-/// it is committed.
+/// A buffer of polled records that `Consumer.records` has not yielded yet. The application has not seen these records,
+/// so their offsets must not be committed.
 final class UnreadRecords: Sendable {
     private struct State {
-        /// By chunk, none empty, each of one partition.
+        /// One non-empty array of records per fetched chunk. Each array belongs to a single partition.
         var runs: [[ConsumerRecord]] = []
         var run = 0
         var index = 0
     }
     private let state = Mutex(State())
 
-    /// The next record, if there is one.
+    /// Removes and returns the next record, or returns nil if the buffer is empty.
     func next() -> ConsumerRecord? {
         state.withLock { state in
             guard state.run < state.runs.count else { return nil }
@@ -31,10 +31,10 @@ final class UnreadRecords: Sendable {
         state.withLock { $0 = State(runs: runs) }
     }
 
-    /// The first record of each partition that has not been yielded.
+    /// The offset of the first buffered record of each partition.
     var places: [TopicPartition: Offset] { state.withLock { Self.places($0) } }
 
-    /// The same, and forgets the records.
+    /// Returns `places` and empties the buffer.
     func takePlaces() -> [TopicPartition: Offset] {
         state.withLock { state in
             defer { state = State() }
@@ -51,7 +51,7 @@ final class UnreadRecords: Sendable {
         return found
     }
 
-    /// Forgets the records of a partition that is read from elsewhere.
+    /// Discards the buffered records of a partition after a seek.
     func forget(_ partition: TopicPartition) {
         state.withLock { state in
             guard state.run < state.runs.count else { return }

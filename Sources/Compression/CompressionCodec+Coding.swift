@@ -1,9 +1,9 @@
 public import Bytes
 
-// What callers use. The libraries sit behind it, one file each.
+// The public compression API. Each library is wrapped in its own file.
 
 extension CompressionCodec {
-    /// Levels that `compression.<codec>.level` may name (KIP-390); nil where the codec has none.
+    /// The valid values of `compression.<codec>.level` (KIP-390), or nil if the codec has no levels.
     public var levels: ClosedRange<Int>? {
         switch self {
         case .none, .snappy: nil
@@ -13,7 +13,7 @@ extension CompressionCodec {
         }
     }
 
-    /// The level used when none is named.
+    /// The level used when none is configured.
     public var defaultLevel: Int? {
         switch self {
         case .none, .snappy: nil
@@ -23,7 +23,7 @@ extension CompressionCodec {
         }
     }
 
-    /// `bytes`, packed in the framing that Kafka's clients expect.
+    /// Compresses `bytes` with the framing that Kafka's clients expect.
     ///
     /// - Parameter level: nil for the default; ignored by codecs without levels.
     public func compress(
@@ -44,10 +44,10 @@ extension CompressionCodec {
         }
     }
 
-    /// `bytes`, unpacked, in a block of their own (the same block for `none`).
+    /// Decompresses `bytes` into a new buffer. The codec `none` returns its input.
     ///
-    /// Memory grows with what is really unpacked and never beyond `limit` bytes by more than a
-    /// constant: an input that holds more throws `limitExceeded`. No input traps.
+    /// Memory use follows the actual output and exceeds `limit` bytes by at most a constant. Larger output throws
+    /// `limitExceeded`. No input causes a trap.
     public func decompress(
         _ bytes: SharedBytes, limit: Int
     ) throws(CompressionError) -> SharedBytes {
@@ -66,6 +66,6 @@ extension CompressionCodec {
         }
     }
 
-    /// No batch is larger: its length is an int32.
+    /// The maximum input size. A batch's length field is an int32, so no batch is larger.
     static let inputMax = Int(Int32.max)
 }

@@ -1,4 +1,4 @@
-/// How the records of a batch are packed: bits 0 to 2 of its attributes (KIP-98, KIP-110).
+/// The compression codec of a batch, stored in bits 0 to 2 of its attributes (KIP-98, KIP-110).
 public enum CompressionCodec: UInt8, Hashable, Sendable, CaseIterable {
     case none = 0
     case gzip = 1
@@ -17,8 +17,7 @@ public enum CompressionCodec: UInt8, Hashable, Sendable, CaseIterable {
         }
     }
 
-    /// The codec of that name in `compression.type`; nil for any other, `producer` and
-    /// `uncompressed` included.
+    /// Parses a `compression.type` value. Returns nil for other names, including `producer` and `uncompressed`.
     public init?(name: String) {
         guard let codec = Self.allCases.first(where: { $0.name == name }) else { return nil }
         self = codec

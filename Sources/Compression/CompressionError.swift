@@ -1,14 +1,14 @@
-/// Why bytes could not be packed or unpacked.
+/// An error from compressing or decompressing data.
 public enum CompressionError: Error, Hashable, Sendable {
-    /// The input is not what the codec writes, or fails its checksum.
+    /// The input is not valid for the codec, or fails its checksum.
     case corrupt(CompressionCodec)
     /// The input ends early.
     case truncated(CompressionCodec)
-    /// Unpacked, the input would be larger than the caller allows: a bomb, or a limit set too low.
+    /// The decompressed size would exceed the limit: the input is a decompression bomb, or the limit is too low.
     case limitExceeded(CompressionCodec, limit: Int)
     /// A level that the codec does not have.
     case invalidLevel(CompressionCodec, level: Int)
-    /// The library refused for a reason of its own, such as lack of memory.
+    /// The library failed for an internal reason, such as lack of memory.
     case libraryFailed(CompressionCodec, code: Int)
 }
 

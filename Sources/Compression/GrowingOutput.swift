@@ -1,9 +1,9 @@
 internal import Bytes
 
-/// Where a codec writes what it unpacks: grows by doubling, up to one byte above its limit.
+/// The output buffer for decompression. It grows by doubling, up to one byte above its limit.
 ///
-/// The one byte tells "exactly as much as allowed" from "more", for codecs that report the end of
-/// their stream only when asked for more.
+/// The extra byte distinguishes output of exactly the limit from larger output, because some codecs report the end of
+/// the stream only when asked for more.
 @safe
 struct GrowingOutput {
     private var storage: ByteStorage
@@ -11,17 +11,16 @@ struct GrowingOutput {
     private let limit: Int
     private let codec: CompressionCodec
 
-    /// Room for a guess at the result, no more than twice the largest window a codec wants at
-    /// first.
+    /// Allocates an initial buffer of four times the input size, capped by `firstMax` and the limit.
     init(codec: CompressionCodec, inputCount: Int, limit: Int) {
         self.codec = codec
-        // One byte above the limit must be a size too.
+        // Cap the limit so that `limit + 1` cannot overflow.
         self.limit = min(limit, Int.max - 1)
         let guess = min(max(inputCount, 256) * 4, Self.firstMax)
         storage = ByteStorage(capacity: min(guess, self.limit + 1))
     }
 
-    /// Room taken before a single byte was unpacked.
+    /// The maximum size of the initial allocation.
     static let firstMax = 256 << 10
 
     /// The capacity from which the buffer grows to the limit in one step. Each doubling holds two copies of the
@@ -30,7 +29,8 @@ struct GrowingOutput {
     /// The largest limit for which address space is reserved in one step.
     private static let reservedMax = 1 << 30
 
-    /// Bytes that can be written at `cursor` now; never zero.
+    /// Returns the number of bytes that can be written at `cursor`, growing the buffer if it is full. Never returns
+    /// zero.
     mutating func room() throws(CompressionError) -> Int {
         if count > limit { throw .limitExceeded(codec, limit: limit) }
         if count == storage.capacity { grow() }
@@ -43,13 +43,13 @@ struct GrowingOutput {
             || storage.capacity >= Self.doubledMax && limit <= Self.reservedMax
         let capacity = isLast ? limit + 1 : storage.capacity * 2
         let larger = ByteStorage(capacity: max(capacity, 1))
-        // SAFETY: both blocks are at least `count` bytes long and nobody else sees the new one.
+        // SAFETY: both buffers are at least `count` bytes long, and the new one is not shared yet.
         unsafe larger.unsafeMutableBytes.copyMemory(
             from: UnsafeRawBufferPointer(rebasing: storage.unsafeMutableBytes[..<count]))
         storage = larger
     }
 
-    /// Where the next byte goes.
+    /// The address at which the next byte is written.
     var cursor: UnsafeMutableRawPointer {
         guard let base = unsafe storage.unsafeMutableBytes.baseAddress else {
             preconditionFailure("a block has an address")
@@ -64,7 +64,7 @@ struct GrowingOutput {
         count += bytes
     }
 
-    /// What was written. Throws if that is more than allowed.
+    /// Returns the output. Throws `limitExceeded` if it is larger than the limit.
     func finish() throws(CompressionError) -> SharedBytes {
         guard count <= limit else { throw .limitExceeded(codec, limit: limit) }
         return SharedBytes(storage, 0..<count)

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import CZlib
 
-/// RFC 1952 members by zlib. As with Java's reader, several members in a row are one stream.
+/// The gzip codec (RFC 1952), implemented with zlib. As in Java, concatenated members are read as one stream.
 enum Gzip {
     /// 15 bits of window, plus 16 for the gzip wrapper.
     private static let windowBits: Int32 = 15 + 16
@@ -48,7 +48,7 @@ enum Gzip {
             var output = GrowingOutput(codec: .gzip, inputCount: input.count, limit: limit)
             while true {
                 let room = min(try output.room(), Int(UInt32.max))
-                // SAFETY: `room` bytes at `cursor` belong to the output, see GrowingOutput.
+                // SAFETY: `GrowingOutput` guarantees `room` writable bytes at `cursor`.
                 unsafe stream.next_out = output.cursor.assumingMemoryBound(to: UInt8.self)
                 unsafe stream.avail_out = UInt32(room)
                 let status = unsafe inflate(&stream, Z_NO_FLUSH)
@@ -61,7 +61,7 @@ enum Gzip {
                     let isStuck = unsafe stream.avail_in == 0 && stream.avail_out > 0
                     if isStuck { throw .truncated(.gzip) }
                 case Z_BUF_ERROR:
-                    // No progress was possible: more input was wanted, since there always is room.
+                    // zlib could make no progress. Output space is always available, so it needs more input.
                     throw .truncated(.gzip)
                 case Z_DATA_ERROR, Z_NEED_DICT:
                     throw .corrupt(.gzip)

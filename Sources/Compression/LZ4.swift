@@ -1,8 +1,8 @@
 internal import Bytes
 internal import CLZ4
 
-/// The LZ4 frame format: 64 KiB independent blocks, no content size, no block checksums, which is
-/// the one form that every Kafka client reads.
+/// The LZ4 codec. It writes frames with independent 64 KiB blocks, no content size and no block checksums, which is the
+/// only variant that every Kafka client reads.
 enum LZ4 {
     static func compress(_ bytes: SharedBytes, level: Int) throws(CompressionError) -> SharedBytes {
         var preferences = LZ4F_preferences_t()
@@ -24,9 +24,8 @@ enum LZ4 {
         return SharedBytes(storage, 0..<written)
     }
 
-    /// Kafka packs with the fast method at its default level 9 and with the high-compression one
-    /// at any other. The library takes levels from 3 on as high compression, and from 12 on as
-    /// 12.
+    /// Maps Kafka's level to the library's. Kafka uses the fast compressor at its default level 9 and the
+    /// high-compression one otherwise. The library uses high compression from level 3 and caps the level at 12.
     private static func libraryLevel(_ level: Int) -> Int32 {
         level == 9 ? 0 : Int32(max(level, 3))
     }
@@ -39,18 +38,17 @@ enum LZ4 {
             guard LZ4F_isError(opened) == 0 else {
                 throw .libraryFailed(.lz4, code: opened)
             }
-            // SAFETY: made above and freed once.
+            // SAFETY: the context was created above and is freed exactly once.
             defer { unsafe _ = LZ4F_freeDecompressionContext(context) }
             var output = GrowingOutput(codec: .lz4, inputCount: input.count, limit: limit)
             var consumed = 0
-            // 0 means that a frame has just ended; a stream without one is cut off.
+            // A hint of 0 means that a frame has just ended. Input that ends in any other state is truncated.
             var hint = 1
             while consumed < input.count || hint != 0 {
                 var produced = try output.room()
                 let room = produced
                 var taken = input.count - consumed
-                // SAFETY: `produced` bytes at `cursor` are ours to fill; `taken` bytes of input
-                // are left.
+                // SAFETY: `produced` bytes are writable at `cursor`, and `taken` bytes of input remain.
                 hint = unsafe LZ4F_decompress(
                     context, output.cursor, &produced,
                     input.baseAddress.map { unsafe $0 + consumed },

@@ -1,13 +1,13 @@
 internal import Bytes
 internal import CSnappy
 
-/// Snappy in the framing of the xerial library, which the Java client made the rule: a header of 16
-/// bytes, then blocks with a length each. Some clients send one bare block; both are read.
+/// The Snappy codec with xerial framing, as the Java client uses it: a 16-byte header followed by length-prefixed
+/// blocks. Decompression also accepts a single raw block, which some clients send.
 enum Snappy {
     private static let magic: [UInt8] = [0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0x00]
     /// Magic, int32 version, int32 lowest compatible version.
     private static let headerSize = 16
-    /// Input that goes into one block.
+    /// The number of input bytes per block.
     private static let blockSize = 32 << 10
 
     static func compress(_ bytes: SharedBytes) throws(CompressionError) -> SharedBytes {
@@ -34,8 +34,8 @@ enum Snappy {
         _ block: SharedBytes, into storage: ByteStorage, at index: Int
     ) throws(CompressionError) -> Int {
         var size = storage.capacity - index
-        // SAFETY: `size` is what is left of the block behind `index`, and never less than the
-        // bound.
+        // SAFETY: `size` is the space left in the buffer after `index`, and is never less than the maximum compressed
+        // length.
         let status = unsafe block.withUnsafeBytes { input in
             let source = unsafe input.bindMemory(to: CChar.self).baseAddress
             let target = unsafe UnsafeMutableRawBufferPointer(
@@ -73,7 +73,7 @@ enum Snappy {
         return magic.indices.allSatisfy { bytes[$0] == magic[$0] }
     }
 
-    /// The block whose length stands at `index`.
+    /// Returns the block whose length prefix is at `index`.
     private static func block(
         of bytes: SharedBytes, at index: Int
     ) throws(CompressionError) -> SharedBytes {
@@ -84,7 +84,7 @@ enum Snappy {
         return bytes[index + 4..<index + 4 + size]
     }
 
-    /// What all blocks claim together, so that one allocation serves them all.
+    /// Returns the total declared size of all blocks, so that the output needs only one allocation.
     private static func unpackedSizeOfBlocks(
         _ bytes: SharedBytes, limit: Int
     ) throws(CompressionError) -> Int {
@@ -104,8 +104,8 @@ enum Snappy {
         return total
     }
 
-    /// What a block claims to hold. Two bytes of snappy stand for at most 64, so a larger claim
-    /// is a lie and is refused before memory is taken for it.
+    /// Returns a block's declared decompressed size. Two bytes of Snappy expand to at most 64, so a larger size is
+    /// rejected as corrupt before any memory is allocated.
     private static func unpackedSize(
         _ block: SharedBytes, limit: Int
     ) throws(CompressionError) -> Int {
@@ -126,8 +126,8 @@ enum Snappy {
     ) throws(CompressionError) {
         precondition(index + count <= storage.capacity, "inside the block that was sized for it")
         var size = count
-        // SAFETY: the library writes `count` bytes, which is the size the block itself claims and
-        // which fits by the check above; it refuses input that would write more.
+        // SAFETY: the library writes `count` bytes, the block's declared size, which fits by the check above. It
+        // rejects input that would write more.
         let status = unsafe block.withUnsafeBytes { input in
             let target = unsafe UnsafeMutableRawBufferPointer(
                 rebasing: storage.unsafeMutableBytes[index..<index + count])

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import CZstd
 
-/// Standard zstd frames (KIP-110); several in a row are one stream.
+/// The zstd codec (KIP-110). Concatenated frames are read as one stream.
 enum Zstandard {
     static func compress(_ bytes: SharedBytes, level: Int) throws(CompressionError) -> SharedBytes {
         let bound = ZSTD_compressBound(bytes.count)
@@ -25,17 +25,17 @@ enum Zstandard {
             guard let context = unsafe ZSTD_createDCtx() else {
                 throw .libraryFailed(.zstd, code: 0)
             }
-            // SAFETY: made above and freed once.
+            // SAFETY: the context was created above and is freed exactly once.
             defer { unsafe _ = ZSTD_freeDCtx(context) }
             var source = unsafe ZSTD_inBuffer(src: input.baseAddress, size: input.count, pos: 0)
             var output = GrowingOutput(codec: .zstd, inputCount: input.count, limit: limit)
-            // 0 means that a frame has just ended; a stream without one is cut off.
+            // A hint of 0 means that a frame has just ended. Input that ends in any other state is truncated.
             var hint = 1
             while unsafe source.pos < source.size || hint != 0 {
                 let room = try output.room()
                 let before = unsafe source.pos
-                // SAFETY: `room` bytes at `cursor` are ours to fill. The library's own window is
-                // at most 128 MiB, its default, and touched only as far as it is filled.
+                // SAFETY: `room` bytes are writable at `cursor`. The library's window is at most 128 MiB, its default,
+                // and only the filled part is touched.
                 var target = unsafe ZSTD_outBuffer(dst: output.cursor, size: room, pos: 0)
                 hint = unsafe ZSTD_decompressStream(context, &target, &source)
                 guard ZSTD_isError(hint) == 0 else { throw .corrupt(.zstd) }

@@ -1,8 +1,9 @@
 public import Model
 
 extension BrokerSettings {
-    /// The value of a setting for logins by a mechanism on a listener: `listener.name.<listener>.<mechanism>.<name>`,
-    /// else as the listener has it, else without a prefix. Traps for a name that is not in the table.
+    /// Returns a SASL setting for a listener and mechanism. The lookup order is
+    /// `listener.name.<listener>.<mechanism>.<name>`, the listener's value, and the unprefixed name. Traps if `name` is
+    /// not in the settings table.
     public func text(
         _ name: String, of listener: String, by mechanism: SASLMechanism
     ) -> String? {
@@ -10,17 +11,18 @@ extension BrokerSettings {
         return given(own) ?? text(name, of: listener)
     }
 
-    /// The names of the mechanisms that clients may log in by on a listener.
+    /// Returns the names of the SASL mechanisms enabled on a listener.
     func mechanismNames(of listener: String) -> [String] {
         text("sasl.enabled.mechanisms", of: listener).map(SettingKind.entries) ?? []
     }
 
-    /// The mechanisms by which clients may log in on a listener.
+    /// Returns the supported SASL mechanisms that are enabled on a listener.
     public func mechanisms(of listener: String) -> [SASLMechanism] {
         mechanismNames(of: listener).compactMap { SASLMechanism(name: $0) }
     }
 
-    /// What the login module of a mechanism is told on a listener; nil if there is none, or none that can be read.
+    /// Returns the JAAS login module options for a listener and mechanism, or nil if `sasl.jaas.config` is unset or
+    /// invalid.
     public func loginOptions(
         of listener: String, by mechanism: SASLMechanism
     ) -> [Identifier: String]? {
@@ -32,7 +34,7 @@ extension BrokerSettings {
         }
     }
 
-    /// The users of PLAIN on a listener, each with the password: `user_ann="secret"`.
+    /// Returns the SASL/PLAIN passwords of a listener by user name, from JAAS options such as `user_ann="secret"`.
     public func passwords(of listener: String) -> [Identifier: String] {
         var passwords: [Identifier: String] = [:]
         for (option, value) in loginOptions(of: listener, by: .plain) ?? [:]

@@ -1,12 +1,12 @@
 internal import Model
 
 extension BrokerSettings {
-    /// Whether clients may do only what access rules let them.
+    /// Whether an authorizer is configured, so that ACLs are enforced.
     public var hasAuthorizer: Bool {
         text("authorizer.class.name").map { !$0.isEmpty } ?? false
     }
 
-    /// A whole number. Traps for a name that is unset or no number: our own mistake.
+    /// Returns an integer setting. Traps if it is unset or not an integer, which is a programming error.
     public func int(_ name: String) -> Int {
         guard let value = text(name).flatMap({ Int($0) }) else {
             preconditionFailure("\(name) has no whole number")
@@ -14,13 +14,13 @@ extension BrokerSettings {
         return value
     }
 
-    /// A truth value.
+    /// Returns a Boolean setting. Traps if it is unset.
     public func flag(_ name: String) -> Bool {
         guard let value = text(name) else { preconditionFailure("\(name) has no truth value") }
         return value == "true"
     }
 
-    /// A number.
+    /// Returns a floating-point setting. Traps if it is unset or not a number.
     public func number(_ name: String) -> Double {
         guard let value = text(name).flatMap({ Double($0) }) else {
             preconditionFailure("\(name) has no number")
@@ -28,12 +28,12 @@ extension BrokerSettings {
         return value
     }
 
-    /// The entries of a list, none if unset.
+    /// Returns the entries of a list setting, or an empty array if it is unset.
     public func list(_ name: String) -> [String] {
         text(name).map(SettingKind.entries) ?? []
     }
 
-    /// A length of time, from a name that ends in its unit.
+    /// Returns a duration setting. The suffix of the name, such as `.ms` or `.hours`, determines the unit.
     public func duration(_ name: String) -> Duration {
         let count = Int64(int(name))
         if name.hasSuffix(".seconds") || name.hasSuffix(".secs") { return .seconds(count) }
@@ -43,7 +43,7 @@ extension BrokerSettings {
         return .milliseconds(count)
     }
 
-    /// A length of time whose negative values mean "no limit".
+    /// Returns a duration setting, or nil if the value is negative, which means "no limit".
     public func limit(_ name: String) -> Duration? {
         int(name) < 0 ? nil : duration(name)
     }

@@ -1,17 +1,17 @@
-/// A broker's settings in their layers. A value set for this broker at run time wins over the cluster's
-/// default set at run time, that over `server.properties`, that over the setting's other names (asked in
-/// the same order), and what nobody set has the table's default.
+/// A broker's layered configuration, comparable to Kafka's `DynamicBrokerConfig` (KIP-226). The order of precedence is
+/// the dynamic per-broker value, the dynamic cluster-wide default, `server.properties`, and the built-in default. If
+/// none exists, the setting's synonyms are looked up in the same order.
 ///
-/// Reading is a look-up and a parse: read what a hot path needs once, and again after a change.
+/// Each read looks up and parses the value. Hot paths should cache values and refresh them after a change.
 public struct BrokerSettings: Sendable {
-    /// Canonical texts of what `server.properties` sets, listener prefixes included.
+    /// The canonical values from `server.properties`, including names with a listener prefix.
     public let fromFile: [String: String]
-    /// Canonical texts of the cluster's default.
+    /// The canonical values of the dynamic cluster-wide defaults.
     public private(set) var dynamicDefault: [String: String] = [:]
-    /// Canonical texts of what is set for this broker.
+    /// The canonical values of the dynamic per-broker configuration.
     public private(set) var dynamicOwn: [String: String] = [:]
 
-    /// Settings of a file already checked.
+    /// Creates the configuration from static values that have already been validated.
     public init(fromFile: [String: String] = [:]) {
         self.fromFile = fromFile
     }
@@ -41,8 +41,7 @@ public struct BrokerSettings: Sendable {
         return layer
     }
 
-    /// The value in force, where it comes from and what else would have given it.
-    /// Nil if the table does not know `name`.
+    /// Returns the effective value with its source and synonyms, or nil if `name` is not a known setting.
     public func resolve(_ name: String) -> ResolvedSetting? {
         guard let row = Settings.broker(withListenerPrefix: name) else { return nil }
         let setting = row.name == name ? row : row.renamed(name)
@@ -53,7 +52,7 @@ public struct BrokerSettings: Sendable {
             isReadOnly: setting.update == .readOnly)
     }
 
-    /// What is set for single listeners, as `listener.name.outside.ssl.client.auth`, in order.
+    /// The sorted names of the configured listener-specific settings, such as `listener.name.outside.ssl.client.auth`.
     public var namesOfListeners: [String] {
         Set([dynamicOwn, dynamicDefault, fromFile].joined().map(\.key)).filter { name in
             guard Settings.splitListenerPrefix(name) != nil else { return false }
@@ -61,7 +60,7 @@ public struct BrokerSettings: Sendable {
         }.sorted()
     }
 
-    /// Every place that gives `setting` a value, the one in force first, each in its own name's unit.
+    /// Returns every source of a value for `setting` in order of precedence. Each value is in the unit of its own name.
     func places(of setting: Setting) -> [ResolvedSetting.Synonym] {
         var places: [ResolvedSetting.Synonym] = []
         for name in [setting.name] + setting.synonyms {
@@ -78,7 +77,7 @@ public struct BrokerSettings: Sendable {
         return places
     }
 
-    /// The text in force, nil if unset. Traps for a name that is not in the table.
+    /// Returns the effective value, or nil if it is unset. Traps if `name` is not in the settings table.
     public func text(_ name: String) -> String? {
         guard let setting = Settings.broker(name) else {
             preconditionFailure("\(name) is not in the table of settings")
@@ -93,12 +92,13 @@ public struct BrokerSettings: Sendable {
         return nil
     }
 
-    /// What somebody has set; nil if nobody has.
+    /// Returns the explicitly configured value, ignoring defaults and synonyms.
     func given(_ name: String) -> String? {
         dynamicOwn[name] ?? dynamicDefault[name] ?? fromFile[name]
     }
 
-    /// A synonym's value in the unit of `setting`: `log.retention.hours` for `log.retention.ms`.
+    /// Converts a synonym's value to the unit of `setting`, for example from `log.retention.hours` to
+    /// `log.retention.ms`.
     static func converted(_ synonym: ResolvedSetting.Synonym, to setting: Setting) -> String {
         guard setting.name.hasSuffix(".ms"), let number = Int64(synonym.value) else {
             return synonym.value

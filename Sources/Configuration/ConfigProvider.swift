@@ -1,10 +1,10 @@
-/// Where a value stands that is not in the file itself: `${env:NAME}`, `${file:/path:key}`, `${directory:/path:name}`
-/// (KIP-297, 421, 887). The word before the first colon is a provider's name, which `config.providers` lists.
+/// A source of externalized configuration values: `${env:NAME}`, `${file:/path:key}` or `${directory:/path:name}`
+/// (KIP-297, KIP-421, KIP-887). The text before the first colon is a provider name listed in `config.providers`.
 public struct ConfigProvider: Hashable, Sendable {
-    /// By the class that Kafka has for it.
+    /// The provider type. The raw value is the name of Kafka's provider class.
     public enum Place: String, CaseIterable, Sendable {
         case environment = "EnvVarConfigProvider"
-        /// A file of properties.
+        /// A properties file.
         case file = "FileConfigProvider"
         /// A directory with a file for each value.
         case directory = "DirectoryConfigProvider"
@@ -12,12 +12,12 @@ public struct ConfigProvider: Hashable, Sendable {
 
     public let name: String
     public let place: Place
-    /// What may be read: names that match a pattern, or files below certain paths; nil if everything may.
+    /// The allowlist: a pattern for environment variable names, or the allowed paths. Nil means no restriction.
     public let limit: String?
 
     static let package = "org.apache.kafka.common.config.provider."
 
-    /// The provider of that name, as the properties below `config.providers.` describe it.
+    /// Creates the named provider from the `config.providers.<name>.*` properties.
     init(_ name: String, _ properties: Properties) throws(SettingProblem) {
         let key = "config.providers.\(name)"
         let className = properties[key + ".class"]?.trimmed
@@ -36,9 +36,10 @@ public struct ConfigProvider: Hashable, Sendable {
 }
 
 extension Properties {
-    /// The same with values in the place of variables. What names no provider stays as it is.
+    /// Returns the properties with variables replaced by their values. A variable with an unknown provider is
+    /// unchanged.
     ///
-    /// - Parameter look: the value for a path, empty where none is written, and a key; nil if there is none.
+    /// - Parameter look: Returns the value for a path and key, or nil if none exists. The path is empty if omitted.
     public func filled(
         by look: (
             _ provider: ConfigProvider, _ path: String, _ key: String
@@ -65,8 +66,8 @@ extension Properties {
         return filled
     }
 
-    /// The text with each `${…}` replaced by what `value` says, or left if that is nothing. What is put in is not
-    /// looked through again.
+    /// Replaces each `${…}` with the result of `value`, or leaves it if the result is nil. Substitution is not
+    /// recursive.
     private static func replaced(
         _ text: String, by value: (Substring) throws(SettingProblem) -> String?
     ) throws(SettingProblem) -> String {

@@ -1,4 +1,4 @@
-/// For whom a broker's setting is changed at run time (KIP-226).
+/// The scope of a dynamic broker configuration update: the cluster-wide default or one broker (KIP-226).
 public enum DynamicScope: Sendable {
     case clusterDefault
     case broker

@@ -1,11 +1,12 @@
 internal import Model
 
-/// What one group sets for itself: `consumer.session.timeout.ms` in place of `group.consumer.session.timeout.ms`.
+/// Validation and resolution of per-group configuration, like Kafka's `GroupConfig`. For example, a group's
+/// `consumer.session.timeout.ms` overrides the broker's `group.consumer.session.timeout.ms`.
 ///
-/// The broker bounds most of it, by `group.consumer.min.…` and `group.consumer.max.…`.
+/// Broker settings such as `group.consumer.min.…` and `group.consumer.max.…` bound most of these values.
 public enum GroupOverrides {
-    /// Checks all settings that a group would then have, each alone and together; canonical texts.
-    /// Problems are in the order of names.
+    /// Validates a group's complete set of overrides, individually and in combination, and returns the canonical
+    /// values. Errors are sorted by name.
     public static func check(
         all overrides: [String: String], broker: BrokerSettings
     ) throws(InvalidConfiguration) -> [String: String] {
@@ -24,7 +25,8 @@ public enum GroupOverrides {
                 unknownToGroups: name, nearest: Settings.nearest(to: name, in: Settings.group))
         }
         let value = try setting.check(text)
-        // Who sets one would believe that no record is given up without a copy (KIP-1191).
+        // Dead-letter queues (KIP-1191) are not supported. Accepting the setting would wrongly suggest that discarded
+        // records are preserved.
         if name.hasPrefix("errors.deadletterqueue."), value != setting.defaultText {
             throw SettingProblem(
                 name, value: value, allowed: "left out: dead letters are not served yet")
@@ -41,7 +43,7 @@ public enum GroupOverrides {
         return value
     }
 
-    /// Who is to be heard of within a session must be asked to speak more often.
+    /// Returns an error for each group type whose session timeout is not greater than its heartbeat interval.
     private static func contradictions(
         _ overrides: [String: String], _ broker: BrokerSettings
     ) -> [SettingProblem] {
@@ -64,8 +66,8 @@ public enum GroupOverrides {
         resolve(name, overrides: overrides, broker: broker)?.value.flatMap { Int($0) }
     }
 
-    /// The value in force for a group with `overrides`, where it comes from and what else would have given it. A
-    /// stored value outside bounds that were changed since counts as the bound. Nil if groups have no such setting.
+    /// Returns a group's effective value with its source and synonyms, or nil if `name` is not a group setting. A
+    /// stored override is clamped to the broker's current bounds.
     public static func resolve(
         _ name: String, overrides: [String: String], broker: BrokerSettings
     ) -> ResolvedSetting? {

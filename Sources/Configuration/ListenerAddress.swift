@@ -1,10 +1,10 @@
 public import Model
 
-/// `NAME://host:port` as listeners are written; an IPv6 address stands in brackets.
+/// A listener address of the form `NAME://host:port`. An IPv6 address is enclosed in brackets.
 public struct ListenerAddress: Hashable, Sendable, CustomStringConvertible {
-    /// Upper case.
+    /// The listener name in uppercase.
     public let name: String
-    /// Empty for all addresses of the machine.
+    /// The host, or an empty string for all interfaces.
     public let host: String
     public let port: UInt16
 
@@ -14,7 +14,7 @@ public struct ListenerAddress: Hashable, Sendable, CustomStringConvertible {
         self.port = port
     }
 
-    /// Nil if `text` is not of that form.
+    /// Parses `NAME://host:port`. Returns nil if `text` is malformed.
     public init?(_ text: String) {
         guard let colon = text.firstIndex(of: ":"), text[colon...].hasPrefix("://"),
             let address = HostAndPort(String(text[colon...].dropFirst(3)), mayBeBlank: true)
@@ -28,7 +28,7 @@ public struct ListenerAddress: Hashable, Sendable, CustomStringConvertible {
     public var description: String { "\(name)://\(HostAndPort(host: host, port: port))" }
 }
 
-/// `host:port`; an IPv6 address stands in brackets.
+/// An address of the form `host:port`. An IPv6 address is enclosed in brackets.
 public struct HostAndPort: Hashable, Sendable, CustomStringConvertible {
     public let host: String
     public let port: UInt16
@@ -38,7 +38,7 @@ public struct HostAndPort: Hashable, Sendable, CustomStringConvertible {
         self.port = port
     }
 
-    /// Nil if `text` is not of that form.
+    /// Parses `host:port`. Returns nil if `text` is malformed. The host may be empty only if `mayBeBlank` is true.
     public init?(_ text: String, mayBeBlank: Bool = false) {
         guard let mark = text.lastIndex(of: ":"),
             let port = UInt16(text[text.index(after: mark)...])
@@ -59,7 +59,7 @@ public struct HostAndPort: Hashable, Sendable, CustomStringConvertible {
 
     public var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
 
-    /// All addresses of the machine: good to listen on, useless to connect to.
+    /// Whether the host is a wildcard address, which can be bound but not advertised.
     public var isWildcard: Bool {
         let bytes = InternetAddress.bytes(of: host)
         return host.isEmpty || (!bytes.isEmpty && bytes.allSatisfy { $0 == 0 })
@@ -71,7 +71,7 @@ public struct HostAndPort: Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// `id@host:port` in `controller.quorum.voters`.
+/// An `id@host:port` entry of `controller.quorum.voters`.
 public struct StaticVoter: Hashable, Sendable, CustomStringConvertible {
     public let id: BrokerID
     public let address: HostAndPort
@@ -81,7 +81,7 @@ public struct StaticVoter: Hashable, Sendable, CustomStringConvertible {
         self.address = address
     }
 
-    /// Nil if `text` is not of that form.
+    /// Parses `id@host:port`. Returns nil if `text` is malformed.
     public init?(_ text: String) {
         guard let mark = text.firstIndex(of: "@"), let id = Int32(text[..<mark]), id >= 0,
             let address = HostAndPort(controller: String(text[text.index(after: mark)...]))

@@ -1,4 +1,4 @@
-/// Logins as Java's `java.security.auth.login.config` names them: sections, each with its modules.
+/// A JAAS configuration file, as named by `java.security.auth.login.config`. Each section lists login modules.
 ///
 ///     KafkaServer {
 ///       org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="…" user_ann="…";
@@ -6,7 +6,7 @@
 public struct LoginFile: Hashable, Sendable {
     let sections: [String: [LoginModule]]
 
-    /// A file that is none.
+    /// The error for text that is not a valid JAAS configuration file.
     public struct ParseError: Error, Hashable, Sendable, CustomStringConvertible {
         public let description = "it has no sections of the form Name { … };"
     }
@@ -31,8 +31,8 @@ public struct LoginFile: Hashable, Sendable {
 }
 
 extension Properties {
-    /// Takes the modules of a node's logins from `file` where the properties have none: of the section
-    /// `<listener>.KafkaServer`, or else of `KafkaServer`.
+    /// Sets each listener's `sasl.jaas.config` from `file` unless it is already configured. The modules come from the
+    /// section `<listener>.KafkaServer` if it exists, and otherwise from `KafkaServer`.
     public mutating func takeLogins(from file: LoginFile) {
         let listed = (self["listeners"] ?? "").split(separator: ",").map {
             $0.split(separator: ":").first.map { String($0).trimmed } ?? ""

@@ -1,14 +1,14 @@
 public import Model
 
-/// What `sasl.jaas.config` says: the one entry of a JAAS configuration, as Java's login has it.
+/// A single JAAS login module entry, which is the value of `sasl.jaas.config`.
 ///
 ///     org.apache.kafka.common.security.plain.PlainLoginModule required username="ann" password="secret";
 public struct LoginModule: Hashable, Sendable {
-    /// Without its package.
+    /// The class name of the login module without its package.
     public let name: String
     public let options: [Identifier: String]
 
-    /// What is wrong with a text. It never repeats any of it, for passwords stand there.
+    /// A JAAS syntax error. It never includes option values, because they can be passwords.
     public enum ParseError: Error, Hashable, Sendable, CustomStringConvertible {
         case noModule
         case noFlag
@@ -35,7 +35,7 @@ public struct LoginModule: Hashable, Sendable {
         guard parser.isAtEnd else { throw .secondModule }
     }
 
-    /// The next entry of a text that may have more.
+    /// Parses the next entry from text that may contain several.
     init(_ parser: inout Parser) throws(ParseError) {
         guard let name = parser.word() else { throw .noModule }
         let flags = ["required", "requisite", "sufficient", "optional"]
@@ -49,7 +49,7 @@ public struct LoginModule: Hashable, Sendable {
         self.options = options
     }
 
-    /// The same entry as text.
+    /// The entry in JAAS syntax.
     var text: String {
         var text = "\(name) required"
         for (option, value) in options.sorted(by: { $0.key < $1.key }) {
@@ -64,14 +64,14 @@ public struct LoginModule: Hashable, Sendable {
     }
 
     struct Parser {
-        /// What stands for another character behind a backslash; all others stand for themselves.
+        /// The backslash escape sequences. Any other escaped character is taken literally.
         private static let escapes: [Unicode.Scalar: Unicode.Scalar] = [
             "n": "\n", "r": "\r", "t": "\t",
         ]
 
         private let text: [Unicode.Scalar]
         private var index = 0
-        /// A file has comments, and sections between braces.
+        /// Whether the text is a JAAS file, which can also contain comments and sections in braces.
         private let isFile: Bool
 
         init(_ text: String, isFile: Bool = false) {
@@ -115,7 +115,7 @@ public struct LoginModule: Hashable, Sendable {
             return true
         }
 
-        /// Everything up to a blank or a mark; nil if there is nothing.
+        /// Reads a token up to the next whitespace or delimiter. Returns nil if the token is empty.
         mutating func word() -> String? {
             skipBlanks()
             var word = String.UnicodeScalarView()
@@ -126,7 +126,7 @@ public struct LoginModule: Hashable, Sendable {
             return word.isEmpty ? nil : String(word)
         }
 
-        /// The value behind the equals sign: a word, or anything between quotes.
+        /// Reads an equals sign and the value after it, which is a token or a quoted string.
         mutating func value(of option: String) throws(ParseError) -> String {
             guard take("=") else { throw .noValue(option: option) }
             skipBlanks()

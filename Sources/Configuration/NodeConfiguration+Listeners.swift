@@ -1,7 +1,8 @@
 internal import Model
 
 extension NodeConfiguration.Draft {
-    /// Listeners, their protocols, what is advertised of them, and which serves brokers and controllers.
+    /// Reads and validates the listeners, their security protocols, the advertised listeners, and the inter-broker and
+    /// controller listener names.
     mutating func readListeners() {
         controllerListenerNames = settings.list("controller.listener.names").map { $0.uppercased() }
         if controllerListenerNames.isEmpty, !wasRefused("controller.listener.names") {
@@ -12,7 +13,8 @@ extension NodeConfiguration.Draft {
         checkNames(addresses)
         checkRoles(addresses)
         listeners = addresses.compactMap { endpoint($0, protocols) }
-        // A broker speaks to controllers by the first, which is not among its own listeners.
+        // A broker connects to controllers through the first controller listener, so that name needs a security
+        // protocol even though the broker does not listen on it.
         if let name = controllerListenerNames.first, !addresses.contains(where: { $0.name == name })
         {
             _ = security(of: name, protocols)
@@ -22,7 +24,7 @@ extension NodeConfiguration.Draft {
         readInterBrokerListener()
     }
 
-    /// `listener.security.protocol.map`; a name not in it is, for controllers of a plaintext node, plaintext.
+    /// Parses `listener.security.protocol.map`. If it is not configured, controller listeners default to PLAINTEXT.
     private mutating func readProtocolMap() -> [String: SecurityProtocol] {
         let setting = "listener.security.protocol.map"
         var map: [String: SecurityProtocol] = [:]
@@ -64,7 +66,7 @@ extension NodeConfiguration.Draft {
             if earlier.contains(where: { $0.name == address.name }) {
                 refuse("listeners", allowed: "without \(address.name) twice")
             }
-            // One port may serve an IPv4 and an IPv6 address; port 0 is chosen anew each time.
+            // An IPv4 and an IPv6 address may share a port. Port 0 never conflicts, because it selects a free port.
             let clash = earlier.first {
                 $0.port == address.port && address.port != 0
                     && !($0.host.contains(":") != address.host.contains(":")
@@ -81,7 +83,7 @@ extension NodeConfiguration.Draft {
         }
     }
 
-    /// KR-24: which listeners a role needs and must not have.
+    /// Checks that the node has the listeners that its roles require, and no listeners for other roles (KR-24).
     private mutating func checkRoles(_ addresses: [ListenerAddress]) {
         let names = addresses.map(\.name)
         let controllers = names.filter(isControllerListener)
@@ -123,7 +125,7 @@ extension NodeConfiguration.Draft {
         }
     }
 
-    /// The protocol of a listener; nil, and refused, if it has none.
+    /// Returns a listener's security protocol. If it has none, records an error and returns nil.
     private mutating func security(
         of listener: String, _ protocols: [String: SecurityProtocol]
     ) -> SecurityProtocol? {
@@ -217,7 +219,7 @@ extension NodeConfiguration.Draft {
         if isControllerListener(interBrokerListener) {
             refuse(name, allowed: "none of controller.listener.names")
         } else if names.isEmpty {
-            // Where a listener was refused, that is what is missing here.
+            // Do not report a follow-up error if a listener setting was already rejected.
             let sources = ["listeners", "advertised.listeners", "listener.security.protocol.map"]
             guard !sources.contains(where: wasRefused) else { return }
             refuse(

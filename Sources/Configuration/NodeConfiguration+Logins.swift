@@ -1,12 +1,12 @@
 public import Model
 
 extension NodeConfiguration {
-    /// The listeners over which nodes speak: the brokers' own, and the first of the controllers'.
+    /// The listeners used between nodes: the inter-broker listener (on brokers) and the first controller listener.
     public var nodeListeners: [String] {
         (isBroker ? [interBrokerListener] : []) + controllerListenerNames.prefix(1)
     }
 
-    /// How this node logs in on the listeners of brokers and of controllers, where these are of SASL.
+    /// Returns the SASL mechanism with which this node authenticates on an inter-broker or controller listener.
     public func ownMechanism(on listener: String) -> SASLMechanism? {
         let setting =
             controllerListenerNames.contains(listener)
@@ -14,7 +14,7 @@ extension NodeConfiguration {
         return settings.text(setting).flatMap { SASLMechanism(name: $0) }
     }
 
-    /// How long a client that was refused waits for the answer (KIP-306).
+    /// The delay before the response to a failed authentication (KIP-306).
     public var loginRefusalDelay: Duration {
         settings.duration("connection.failed.authentication.delay.ms")
     }
@@ -23,12 +23,12 @@ extension NodeConfiguration {
 extension NodeConfiguration.Draft {
     private static let mechanisms = SASLMechanism.all.map(\.name).joined(separator: ", ")
 
-    /// The listeners over which nodes speak: the brokers' own, and the first of the controllers'.
+    /// The listeners used between nodes: the inter-broker listener (on brokers) and the first controller listener.
     var nodeListeners: [String] {
         (isBroker ? [interBrokerListener] : []) + controllerListenerNames.prefix(1)
     }
 
-    /// Who logs in, and how: on listeners of SASL everything must be there, or nobody gets in.
+    /// Validates the authentication settings. An incomplete SASL listener configuration would reject every client.
     mutating func checkLogins() {
         for listener in listeners
         where listener.securityProtocol.hasLogins { checkMechanisms(of: listener.listener) }
@@ -48,7 +48,7 @@ extension NodeConfiguration.Draft {
         }
     }
 
-    /// Kafka's own, which check and fetch tokens: what they do is done here.
+    /// Whether `name` is one of Kafka's OAUTHBEARER callback handlers, whose behavior is built into Martlet.
     private static func isKnownClass(_ name: String) -> Bool {
         name.hasPrefix("org.apache.kafka.common.security.")
             && [".OAuthBearerValidatorCallbackHandler", ".OAuthBearerLoginCallbackHandler"]
@@ -92,7 +92,8 @@ extension NodeConfiguration.Draft {
         "listener.name.\(listener.lowercased()).\(mechanism.name.lowercased()).sasl.jaas.config"
     }
 
-    /// The options of a login module; nil, and refused, if the text is wrong. Nothing of it is repeated.
+    /// Returns the JAAS options for a listener and mechanism. On a syntax error, it records an error that hides the
+    /// value and returns nil.
     private mutating func options(
         of listener: String, by mechanism: SASLMechanism
     ) -> [Identifier: String]? {
@@ -158,7 +159,7 @@ extension NodeConfiguration.Draft {
         }
     }
 
-    // MARK: This node's own logins
+    // MARK: Inter-node authentication
 
     private func ownMechanismSetting(on listener: String) -> String {
         isControllerListener(listener)
@@ -207,7 +208,7 @@ extension NodeConfiguration.Draft {
         }
     }
 
-    /// Whom this node logs in as on a listener of nodes; nil if only its token tells.
+    /// Returns the user name with which this node authenticates to other nodes, or nil if only its token contains it.
     func ownUser(on listener: String) -> String? {
         guard
             let mechanism = settings.text(ownMechanismSetting(on: listener)).flatMap({

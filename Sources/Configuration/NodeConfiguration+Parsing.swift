@@ -1,10 +1,11 @@
 internal import Model
 
 extension NodeConfiguration {
-    /// Reads and checks a node's configuration. `hostName` is what an address without a host is advertised as.
+    /// Parses and validates a node's configuration. An address without a host is advertised as `hostName`.
     /// It is evaluated at most once and only if needed, because it may query a name server.
     ///
-    /// - Parameter isComplete: false where only directories are wanted, whose file may lack who logs in.
+    /// - Parameter isComplete: Pass false to skip validation of the authentication settings, for callers that need only
+    ///   the directories.
     public static func parse(
         _ properties: Properties, hostName: @autoclosure @escaping () -> String,
         isComplete: Bool = true
@@ -43,7 +44,7 @@ extension NodeConfiguration {
         warnings = draft.warnings
     }
 
-    /// A configuration in the making: each step reads one subject and notes what is wrong with it.
+    /// The intermediate state of parsing. Each step reads one group of settings and records its errors.
     struct Draft {
         private let resolveHostName: () -> String
         lazy var hostName = resolveHostName()
@@ -85,7 +86,7 @@ extension NodeConfiguration {
             warnings.append(ConfigurationWarning(name: name, reason: reason))
         }
 
-        /// Each value alone: known, of its kind, in its range.
+        /// Validates the name, type and range of each setting individually.
         mutating func readSettings(_ properties: Properties) {
             var values: [String: String] = [:]
             for name in properties.keys {
@@ -124,7 +125,7 @@ extension NodeConfiguration {
             let roles = settings.list("process.roles")
             isBroker = roles.contains("broker")
             isController = roles.contains("controller")
-            // A value that was given but refused is reported already.
+            // Do not report a rejected value a second time as missing.
             if settings.fromFile["process.roles"] == nil, !wasRefused("process.roles") {
                 refuse("process.roles", allowed: "broker, controller or both")
             }

@@ -1,7 +1,7 @@
 internal import Model
 
 extension NodeConfiguration.Draft {
-    /// Who is in the quorum, or where to ask; and whether this node's role agrees with it (KR-24).
+    /// Reads the static voters or the quorum bootstrap servers, and checks them against this node's roles (KR-24).
     mutating func readQuorum() {
         let votersName = "controller.quorum.voters"
         for entry in settings.list(votersName) {

@@ -1,7 +1,7 @@
 internal import Model
 
 extension NodeConfiguration.Draft {
-    /// Values that are right alone and wrong together.
+    /// Validates the constraints between settings that are each valid individually.
     mutating func checkRelations() {
         checkSession()
         for (lesser, greater) in Self.ordered {
@@ -40,7 +40,7 @@ extension NodeConfiguration.Draft {
         }
     }
 
-    /// Pairs of which the first must not be greater than the second.
+    /// Pairs of settings in which the first value must not exceed the second.
     private static let ordered = [
         ("replica.fetch.wait.max.ms", "replica.socket.timeout.ms"),
         ("replica.fetch.wait.max.ms", "replica.lag.time.max.ms"),
@@ -61,7 +61,7 @@ extension NodeConfiguration.Draft {
         ("log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
     ]
 
-    /// A broker is fenced after three missed heartbeats at the earliest.
+    /// Checks that the broker session timeout covers at least three heartbeat intervals.
     private mutating func checkSession() {
         let name = "broker.session.timeout.ms"
         guard settings.fromFile[name] != nil, !wasRefused(name),
@@ -75,8 +75,8 @@ extension NodeConfiguration.Draft {
         }
     }
 
-    /// Nodes must have the right to act as such, or they are no cluster. Where listeners do not ask who comes, they are
-    /// anonymous.
+    /// Checks that nodes are authorized to send requests to each other, because the cluster cannot form otherwise. On a
+    /// listener without authentication, a node's principal is anonymous.
     private mutating func checkAuthorizer() {
         guard settings.hasAuthorizer else { return }
         guard settings.text("authorizer.class.name") == NodeConfiguration.standardAuthorizer else {
@@ -101,7 +101,7 @@ extension NodeConfiguration.Draft {
         }
     }
 
-    /// Who this node is to others, by the listeners over which nodes speak, as far as the configuration tells.
+    /// This node's principal on each inter-node listener, where the configuration determines it.
     private var nodePrincipals: [(listener: String, principal: Identifier)] {
         var found: [(listener: String, principal: Identifier)] = []
         for listener in nodeListeners {
@@ -112,14 +112,14 @@ extension NodeConfiguration.Draft {
                 found.append((listener, "User:\(user)"))
             case .ssl where settings.text("ssl.client.auth", of: listener) == "none":
                 found.append((listener, AccessRule.anonymous))
-            // A certificate says it.
+            // The principal comes from the client certificate, which is not read here.
             case .ssl, nil: continue
             }
         }
         return found
     }
 
-    /// What would silently not protect or not keep data must stop the start.
+    /// Rejects unsupported features. Ignoring them would silently weaken security or data retention.
     mutating func checkUnserved() {
         checkAuthorizer()
         if settings.flag("remote.log.storage.system.enable") {

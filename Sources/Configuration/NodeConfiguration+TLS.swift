@@ -1,9 +1,9 @@
 public import Model
 
 extension NodeConfiguration {
-    /// What encrypts the streams of a listener, and those to other nodes' listeners of that name.
+    /// Returns the TLS settings for a listener and for outgoing connections to other nodes' listeners with that name.
     ///
-    /// - Parameter settings: the node's, with what was changed at run time; nil for those of its file.
+    /// - Parameter settings: The node's settings including dynamic updates, or nil to use the static configuration.
     public func tlsSettings(
         of listener: String, _ settings: BrokerSettings? = nil
     ) throws(SettingProblem) -> TLSSettings {

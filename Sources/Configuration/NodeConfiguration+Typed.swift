@@ -1,8 +1,8 @@
 public import Model
 
-/// The settings most rooms ask for, with their units. The others are read by name from `settings`.
+/// Typed accessors for the most commonly used settings. Other settings are read by name from `settings`.
 extension NodeConfiguration {
-    /// Rack of this broker, for placement and for reading nearby.
+    /// The broker's rack, used for replica placement and for fetching from the closest replica.
     public var rack: Identifier? { settings.text("broker.rack").map(Identifier.init) }
 
     /// The value of `replica.selector.class` that sends consumers to a replica of their rack (KIP-392).
@@ -12,13 +12,13 @@ extension NodeConfiguration {
         settings.text("replica.selector.class") == Self.rackAwareSelector
     }
 
-    /// The one authorizer there is.
+    /// The only supported authorizer class.
     static let standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-    /// Who may do everything, as `User:ann`.
+    /// The principals that bypass ACL checks, such as `User:ann`.
     public var superUsers: Set<Identifier> {
         Self.principals(in: settings.text("super.users") ?? "")
     }
-    /// Names separated by semicolons, as those of certificates have commas.
+    /// Splits a list of principals at semicolons, because distinguished names contain commas.
     static func principals(in text: String) -> Set<Identifier> {
         Set(
             text.split(separator: ";").map { Identifier(String($0).trimmed) }.filter { !$0.isEmpty }
@@ -27,15 +27,15 @@ extension NodeConfiguration {
 
     // Quorum.
 
-    /// Least of the random election timeout, which is drawn from it up to its double.
+    /// The minimum election timeout. The actual timeout is a random value between this and twice this.
     public var electionTimeout: Duration {
         settings.duration("controller.quorum.election.timeout.ms")
     }
-    /// Most of the pause of a successor after a resignation.
+    /// The maximum backoff before a successor starts an election after the leader resigns.
     public var electionBackoffMax: Duration {
         settings.duration("controller.quorum.election.backoff.max.ms")
     }
-    /// Without a good fetch for so long, a follower stands for election.
+    /// The time without a successful fetch after which a follower starts an election.
     public var quorumFetchTimeout: Duration {
         settings.duration("controller.quorum.fetch.timeout.ms")
     }
@@ -45,7 +45,7 @@ extension NodeConfiguration {
     public var quorumRetryBackoff: Duration {
         settings.duration("controller.quorum.retry.backoff.ms")
     }
-    /// How long the quorum's leader gathers records before one sync.
+    /// How long the quorum leader accumulates records before it syncs them.
     public var quorumAppendLinger: Duration {
         settings.duration("controller.quorum.append.linger.ms")
     }
@@ -53,49 +53,49 @@ extension NodeConfiguration {
     public var quorumSnapshotFetchMaxBytes: Int {
         settings.int("controller.quorum.fetch.snapshot.max.bytes")
     }
-    /// Size at which a segment of the metadata log is closed. Tests may set a smaller one than users may.
+    /// The size in bytes at which a metadata log segment rolls. An internal setting lets tests use a smaller size.
     public var metadataSegmentBytes: Int {
         settings.text("internal.metadata.log.segment.bytes").flatMap { Int($0) }
             ?? settings.int("metadata.log.segment.bytes")
     }
-    /// A snapshot after so many bytes of records.
+    /// The number of metadata record bytes after which a snapshot is generated.
     public var snapshotAfterBytes: Int {
         settings.int("metadata.log.max.record.bytes.between.snapshots")
     }
-    /// A snapshot at least so often; zero for never by time.
+    /// The maximum interval between snapshots. Zero disables time-based snapshots.
     public var snapshotInterval: Duration {
         settings.duration("metadata.log.max.snapshot.interval.ms")
     }
-    /// An idle leader writes a no-op record so often; zero for never.
+    /// The interval at which an idle leader writes a no-op record. Zero disables no-op records.
     public var noOpInterval: Duration { settings.duration("metadata.max.idle.interval.ms") }
 
-    // The broker's life.
+    // Broker lifecycle.
 
     public var heartbeatInterval: Duration { settings.duration("broker.heartbeat.interval.ms") }
 
-    /// Without a heartbeat for so long a broker is fenced: at least three heartbeats.
+    /// The time without a heartbeat after which a broker is fenced. It is at least three heartbeat intervals.
     public var brokerSession: Duration {
         let session = settings.duration("broker.session.timeout.ms")
         return max(session, heartbeatInterval * 3)
     }
 
-    /// A broker that is not registered after so long gives up.
+    /// The time after which a broker that has not registered fails to start.
     public var registrationTimeout: Duration {
         settings.duration("initial.broker.registration.timeout.ms")
     }
 
     // Replication.
 
-    /// A follower not caught up for so long leaves the ISR.
+    /// The time after which a follower that has not caught up is removed from the ISR.
     public var replicaLagTimeMax: Duration { settings.duration("replica.lag.time.max.ms") }
     public var replicaFetchWaitMax: Duration { settings.duration("replica.fetch.wait.max.ms") }
-    /// How long a fetcher's request may take.
+    /// The request timeout of replica fetchers.
     public var replicaSocketTimeout: Duration { settings.duration("replica.socket.timeout.ms") }
     public var replicaSocketReceiveBufferBytes: Int {
         settings.int("replica.socket.receive.buffer.bytes")
     }
     public var replicaFetchMinBytes: Int { settings.int("replica.fetch.min.bytes") }
-    /// Per partition.
+    /// The maximum number of bytes that a replica fetch requests per partition.
     public var replicaFetchMaxBytes: Int { settings.int("replica.fetch.max.bytes") }
     public var replicaFetchResponseMaxBytes: Int {
         settings.int("replica.fetch.response.max.bytes")
@@ -104,11 +104,11 @@ extension NodeConfiguration {
 
     // Sockets.
 
-    /// The largest request; longer ones close the connection.
+    /// The maximum request size in bytes. A larger request closes the connection.
     public var requestMaxBytes: Int { settings.int("socket.request.max.bytes") }
     public var connectionsMaxIdle: Duration? { settings.limit("connections.max.idle.ms") }
 
-    /// Where metrics and readiness are served over HTTP; nil for nowhere.
+    /// The address of the HTTP endpoint for metrics and readiness, or nil if it is disabled.
     public var httpListener: HostAndPort? {
         settings.text("http.listener").flatMap { HostAndPort($0, mayBeBlank: true) }
     }
@@ -122,7 +122,7 @@ extension NodeConfiguration {
 
     // Storage.
 
-    /// A sync that lasts longer takes its directory offline.
+    /// The sync timeout. A sync that takes longer takes its log directory offline.
     public var flushStall: Duration { settings.duration("log.flush.stall.ms") }
     public var recoveryPointInterval: Duration {
         settings.duration("log.flush.offset.checkpoint.interval.ms")

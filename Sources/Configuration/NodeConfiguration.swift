@@ -1,31 +1,31 @@
 public import Model
 
-/// A node's `server.properties`, checked as a whole: what the door starts a node from.
+/// A validated `server.properties` from which a node starts. Kafka's equivalent is `KafkaConfig`.
 ///
-/// `parse` collects every problem before it refuses, so that an operator mends a file once. What is merely
-/// odd (an unknown name) becomes a warning. The room reads nothing itself: text in, value out.
+/// `parse` collects all errors before it throws, so an operator can fix the file in one pass. Harmless problems, such
+/// as an unknown name, become warnings. Parsing performs no I/O.
 public struct NodeConfiguration: Sendable {
     /// `node.id`.
     public let nodeID: BrokerID
     public let isBroker: Bool
     public let isController: Bool
-    /// Every setting of the file, and the layers that run-time changes add.
+    /// All settings from the file, plus the dynamic configuration layers.
     public var settings: BrokerSettings
 
-    /// Where brokers and clients connect, in the order written. Empty on a controller.
+    /// The listeners for clients and brokers, in configured order. Empty on a controller-only node.
     public let brokerListeners: [Endpoint]
-    /// Where the quorum connects, in the order written. Empty on a broker.
+    /// The controller listeners, in configured order. Empty on a broker-only node.
     public let controllerListeners: [Endpoint]
-    /// What clients and brokers are told. Empty on a controller.
+    /// The endpoints advertised to clients and brokers. Empty on a controller-only node.
     public internal(set) var advertisedListeners: [Endpoint]
-    /// What the quorum is told. Empty on a broker.
+    /// The endpoints advertised to the controller quorum. Empty on a broker-only node.
     public internal(set) var advertisedControllerListeners: [Endpoint]
-    /// The listener brokers use among themselves.
+    /// The name of the inter-broker listener.
     public let interBrokerListener: String
-    /// `controller.listener.names`; the first is used to talk to the quorum.
+    /// `controller.listener.names`. The node connects to the controller quorum through the first one.
     public let controllerListenerNames: [String]
 
-    /// How this node's listeners are protected, and the one by which it speaks to the quorum.
+    /// The security protocol by listener name, for this node's listeners and the first controller listener.
     public let securityProtocols: [String: SecurityProtocol]
 
     /// `controller.quorum.voters`, by id; empty with a dynamic quorum.
@@ -37,13 +37,13 @@ public struct NodeConfiguration: Sendable {
     public let logDirectories: [String]
     /// `metadata.log.dir`, or the first log directory.
     public let metadataDirectory: String
-    /// All that must be formatted: the log directories, and that of the metadata if it is none of them.
+    /// All directories that must be formatted: the log directories and the metadata log directory.
     public var directories: [String] {
         logDirectories.contains(metadataDirectory)
             ? logDirectories : logDirectories + [metadataDirectory]
     }
 
-    /// One line each, for the log.
+    /// The warnings to log at startup.
     public let warnings: [ConfigurationWarning]
 
     /// Returns a copy in which each advertised port 0 is replaced by the port that its listener has bound.
@@ -63,7 +63,7 @@ public struct NodeConfiguration: Sendable {
     }
 }
 
-/// Something odd in a configuration that does not stop the start.
+/// A configuration problem that does not prevent startup.
 public struct ConfigurationWarning: Hashable, Sendable, CustomStringConvertible {
     public let name: String
     public let reason: String

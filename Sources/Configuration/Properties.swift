@@ -1,7 +1,7 @@
-/// The text of a `.properties` file, as Java reads it: comments after `#` or `!`, a backslash continues a
-/// line, a key ends at `=`, `:` or a blank, `\t \n \r \f \uXXXX` are escapes. A key set twice has its last value.
+/// The contents of a Java `.properties` file. `#` or `!` starts a comment, and a trailing backslash continues a line. A
+/// key ends at `=`, `:` or whitespace. The escapes are `\t \n \r \f \uXXXX`. For a duplicate key, the last value wins.
 public struct Properties: Hashable, Sendable {
-    /// Why a file is refused.
+    /// A syntax error in a properties file or an override.
     public enum ParseError: Error, Hashable, Sendable, CustomStringConvertible {
         /// `\u` without four hexadecimal digits after it.
         case malformedEscape(line: Int)
@@ -17,7 +17,7 @@ public struct Properties: Hashable, Sendable {
     }
 
     private var values: [String: String] = [:]
-    /// In the order of first appearance.
+    /// The keys in order of first appearance.
     public private(set) var keys: [String] = []
 
     public init() {}
@@ -30,7 +30,7 @@ public struct Properties: Hashable, Sendable {
         }
     }
 
-    /// The value of `key`. Setting nil forgets it.
+    /// The value of `key`. Setting nil removes the key.
     public subscript(key: String) -> String? {
         get { values[key] }
         set {
@@ -48,7 +48,8 @@ public struct Properties: Hashable, Sendable {
         self[String(text[..<mark]).trimmed] = String(text[text.index(after: mark)...])
     }
 
-    /// Lines without comments, continued ones joined, each with the number of its first line.
+    /// Returns the logical lines with their starting line numbers. Comments are removed and continuation lines are
+    /// joined.
     private static func logicalLines(_ text: String) -> [(number: Int, line: [Unicode.Scalar])] {
         var lines: [(Int, [Unicode.Scalar])] = []
         var open: (number: Int, line: [Unicode.Scalar])?
@@ -90,7 +91,7 @@ public struct Properties: Hashable, Sendable {
         return lines
     }
 
-    /// Key and value, still escaped.
+    /// Splits a line into its key and value without unescaping them.
     private static func split(
         _ line: [Unicode.Scalar]
     ) -> (key: ArraySlice<Unicode.Scalar>, value: ArraySlice<Unicode.Scalar>) {
@@ -123,7 +124,7 @@ public struct Properties: Hashable, Sendable {
             case "r": units.append(0x0D)
             case "f": units.append(0x0C)
             case "u":
-                // Four digits name a UTF-16 unit: two escapes may be one character.
+                // The four digits are a UTF-16 code unit, so two escapes can form one surrogate pair.
                 let digits = String(String.UnicodeScalarView(rest.prefix(4)))
                 guard digits.utf8.count == 4, digits.allSatisfy(\.isHexDigit),
                     let unit = UInt16(digits, radix: 16)

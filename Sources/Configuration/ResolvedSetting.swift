@@ -1,21 +1,21 @@
-/// Where a value comes from, with its number in DescribeConfigs.
+/// The source of a configuration value. The raw value is the `ConfigSource` code in DescribeConfigs.
 public enum SettingSource: Int8, Sendable {
     case topic = 1
-    /// Set at run time for this broker.
+    /// The dynamic per-broker configuration.
     case dynamicBroker = 2
-    /// Set at run time as the cluster's default.
+    /// The dynamic cluster-wide default.
     case dynamicDefault = 3
-    /// Written in `server.properties`.
+    /// The static configuration in `server.properties`.
     case staticBroker = 4
-    /// Nobody set it.
+    /// The built-in default.
     case standard = 5
     case clientMetrics = 7
     case group = 8
 }
 
-/// A value in force, and every place that would have given one: what DescribeConfigs answers (KIP-226, 569).
+/// A setting's effective value with its source and synonyms, as returned by DescribeConfigs (KIP-226, KIP-569).
 public struct ResolvedSetting: Sendable {
-    /// One place that gives a value; the first in a list is in force.
+    /// A value from one configuration source. The first synonym in a list is the effective one.
     public struct Synonym: Hashable, Sendable {
         public let name: String
         public let value: String
@@ -23,14 +23,14 @@ public struct ResolvedSetting: Sendable {
     }
 
     public let setting: Setting
-    /// Canonical text in the setting's own unit; nil is unset (Kafka's null).
+    /// The canonical value in the setting's own unit, or nil if it is unset (null in Kafka).
     public let value: String?
     public let source: SettingSource
     public let synonyms: [Synonym]
-    /// Whether an alter request for it would be refused.
+    /// Whether a request to alter this setting would be rejected.
     public let isReadOnly: Bool
 
-    /// What may be shown: nil for passwords.
+    /// The value that may be displayed. It is nil for passwords.
     public var shownValue: String? { setting.isSensitive ? nil : value }
 
     /// All settings of a client metrics subscription with `overrides`.

@@ -1,17 +1,18 @@
-/// One row of the table of settings: what a name means, what it may be, when it may change.
+/// The definition of a setting: its type, default, valid values, update mode and documentation. Kafka's equivalent is
+/// `ConfigDef.ConfigKey`.
 ///
-/// Rows are written with the builders below, one per kind, in `Table/`.
+/// The definitions in `Table/` use the factory methods below, one for each type.
 public struct Setting: Sendable {
-    /// When a broker's setting may change.
+    /// The dynamic update mode of a broker setting.
     public enum UpdateMode: Sendable {
-        /// With a restart only.
+        /// Changing the setting requires a restart.
         case readOnly
-        /// At run time, as the cluster's default or for one broker.
+        /// The setting can be updated dynamically, as a cluster-wide default or per broker.
         case clusterWide
-        /// At run time, for one broker only.
+        /// The setting can be updated dynamically, per broker only.
         case perBroker
 
-        /// As Kafka's documentation calls it.
+        /// The name of the mode in Kafka's documentation.
         public var name: String {
             switch self {
             case .readOnly: "read-only"
@@ -23,21 +24,21 @@ public struct Setting: Sendable {
 
     public let name: String
     public let kind: SettingKind
-    /// Canonical text; nil is "unset" (Kafka's null).
+    /// The canonical default value, or nil if there is none (null in Kafka).
     public let defaultText: String?
     public let rule: SettingRule
     public let update: UpdateMode
-    /// For a broker's setting: other names that give the value when this one is not set, in order.
+    /// For a broker setting, the alternative names to fall back to, in order of precedence.
     public let synonyms: [String]
-    /// For a topic's or group's setting: the broker's setting that stands in when it is not set.
+    /// For a topic or group setting, the broker setting that provides its default.
     public let brokerName: String?
-    /// The start fails without it.
+    /// Whether startup fails if the setting is missing.
     public let isRequired: Bool
-    /// Known to Kafka's own tests rather than to its users: accepted, not described.
+    /// Whether the setting is internal, as for Kafka's own tests. An internal setting is accepted but not described.
     public let isInternal: Bool
     public let documentation: String
 
-    /// The same row under a listener's prefix.
+    /// Returns a copy of this definition under a listener-prefixed name.
     func renamed(_ name: String) -> Setting {
         Setting(
             name: name, kind: kind, defaultText: nil, rule: rule, update: update, synonyms: [],
@@ -45,16 +46,16 @@ public struct Setting: Sendable {
             documentation: documentation)
     }
 
-    /// Never shown: passwords.
+    /// Whether the value is a password and must never be displayed.
     public var isSensitive: Bool { kind == .password }
 
-    /// What a value must be: `int, at least 1`.
+    /// A description of the valid values, such as `int, at least 1`.
     public var allowed: String {
         guard let rule = rule.allowed else { return kind == .boolean ? "true or false" : kind.name }
         return "\(kind.name), \(rule)"
     }
 
-    /// The canonical text of `text`, or why it is refused.
+    /// Validates `text` and returns its canonical form. Throws if it has the wrong type or violates the rule.
     public func check(_ text: String) throws(SettingProblem) -> String {
         guard let canonical = kind.canonical(text), rule.isSatisfied(by: canonical) else {
             throw SettingProblem(
@@ -76,7 +77,7 @@ extension Setting {
             documentation: documentation)
     }
 
-    /// What few rows have.
+    /// The optional attributes of a definition.
     private struct Traits {
         var synonyms: [String] = []
         var update: UpdateMode = .readOnly

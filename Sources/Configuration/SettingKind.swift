@@ -1,4 +1,4 @@
-/// How a setting's text is read, with the number DescribeConfigs gives it on the wire.
+/// The data type of a setting. The raw value is the `ConfigType` code in DescribeConfigs.
 public enum SettingKind: Int8, Sendable, CaseIterable {
     case boolean = 1
     case string = 2
@@ -10,7 +10,7 @@ public enum SettingKind: Int8, Sendable, CaseIterable {
     case className = 8
     case password = 9
 
-    /// What an operator is told a value must be.
+    /// The type name used in error messages.
     public var name: String {
         switch self {
         case .boolean: "boolean"
@@ -25,8 +25,8 @@ public enum SettingKind: Int8, Sendable, CaseIterable {
         }
     }
 
-    /// The canonical text of `text`, or nil if it is not of this kind: trimmed, `TRUE` as `true`, list entries
-    /// without the blanks around commas.
+    /// Returns the canonical form of `text`, or nil if it is not a value of this type. For example, the text is
+    /// trimmed, `TRUE` becomes `true`, and spaces around the commas in a list are removed.
     public func canonical(_ text: String) -> String? {
         let trimmed = text.trimmed
         switch self {
@@ -45,7 +45,7 @@ public enum SettingKind: Int8, Sendable, CaseIterable {
         }
     }
 
-    /// A list's entries: split at commas, trimmed, later duplicates dropped (KIP-1161).
+    /// Splits a list at commas, trims the entries and removes duplicates (KIP-1161).
     public static func entries(_ text: String) -> [String] {
         let trimmed = text.trimmed
         guard !trimmed.isEmpty else { return [] }
@@ -55,7 +55,7 @@ public enum SettingKind: Int8, Sendable, CaseIterable {
             .filter { seen.insert($0).inserted }
     }
 
-    /// A double as Java prints it: `1.7976931348623157E308`, where Swift says `e+308`.
+    /// Formats a double as Java does, for example `1.7976931348623157E308` instead of Swift's `e+308` notation.
     private static func javaText(_ number: Double) -> String {
         let text = String(number)
         guard let mark = text.firstIndex(of: "e") else { return text }
@@ -66,7 +66,7 @@ public enum SettingKind: Int8, Sendable, CaseIterable {
 }
 
 extension String {
-    /// Without blanks and line ends at both ends.
+    /// The string without leading and trailing whitespace.
     var trimmed: String {
         guard let first = firstIndex(where: { !$0.isWhitespace }),
             let last = lastIndex(where: { !$0.isWhitespace })

@@ -1,11 +1,12 @@
-/// Why a value is refused: the key, the value and what is allowed, in one line.
+/// A validation error for one setting, with its name, its value and the allowed values. Kafka's equivalent is
+/// `ConfigException`.
 public struct SettingProblem: Error, Hashable, Sendable, CustomStringConvertible {
     public let name: String
-    /// As it was written; nil if the setting is missing.
+    /// The value as configured, or nil if the setting is missing.
     public let value: String?
-    /// What would have been right.
+    /// A description of the allowed values.
     public let allowed: String
-    /// Of what kind of thing the setting would be, if it is none.
+    /// The resource type (topic or group) if the error is an unknown setting name.
     private var unknownTo: String?
     /// True if the setting cannot be changed dynamically in the requested way, whatever the value.
     private var isForbiddenUpdate = false
@@ -24,16 +25,16 @@ public struct SettingProblem: Error, Hashable, Sendable, CustomStringConvertible
         isForbiddenUpdate = true
     }
 
-    /// A topic has no such setting.
+    /// Creates the error for an unknown topic setting.
     ///
-    /// - Parameter nearest: the name that may be meant.
+    /// - Parameter nearest: A similar known name to suggest.
     public init(unknownToTopics name: String, nearest: String?) {
         self.init(unknownTo: "topic", name, nearest)
     }
 
-    /// A group has no such setting.
+    /// Creates the error for an unknown group setting.
     ///
-    /// - Parameter nearest: the name that may be meant.
+    /// - Parameter nearest: A similar known name to suggest.
     public init(unknownToGroups name: String, nearest: String?) {
         self.init(unknownTo: "group", name, nearest)
     }
@@ -58,7 +59,7 @@ public struct SettingProblem: Error, Hashable, Sendable, CustomStringConvertible
     }
 }
 
-/// Everything wrong with a configuration, in the order of the table; never empty.
+/// An error that lists all problems found in a configuration. The list is never empty.
 public struct InvalidConfiguration: Error, Hashable, Sendable, CustomStringConvertible {
     public let problems: [SettingProblem]
 
@@ -74,8 +75,7 @@ public struct InvalidConfiguration: Error, Hashable, Sendable, CustomStringConve
 }
 
 extension InvalidConfiguration {
-    /// The canonical texts of `overrides`: each is checked alone, in the order of names, and if nothing is wrong then,
-    /// all together.
+    /// Validates each override in name order and, if all are valid, their combination. Returns the canonical values.
     static func accept(
         _ overrides: [String: String],
         each: (_ name: String, _ value: String) throws(SettingProblem) -> String,

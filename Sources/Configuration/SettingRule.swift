@@ -1,15 +1,15 @@
 internal import Model
 
-/// What a setting's value must satisfy beyond its kind.
+/// A constraint on a setting's value in addition to its type. Kafka's equivalent is `ConfigDef.Validator`.
 public enum SettingRule: Sendable {
     case any
     case atLeast(Int64)
-    /// A whole number in the range, or the one exception outside it.
+    /// An integer in the range, or one optional special value outside it.
     case within(ClosedRange<Int64>, or: Int64? = nil)
     case fraction(ClosedRange<Double>)
     case oneOf([String])
     case oneOfAnyCase([String])
-    /// Each entry is one of these; `mayBeEmpty` where an empty list has a meaning.
+    /// A list whose entries are all among the given values. It may be empty only if `mayBeEmpty` is true.
     case listOf([String], mayBeEmpty: Bool = false)
     /// No entry is blank.
     case listOfNonEmpty
@@ -21,7 +21,7 @@ public enum SettingRule: Sendable {
     /// `latest`, `earliest` or `by_duration:` with an ISO-8601 duration (KIP-1106).
     case offsetReset
 
-    /// What is allowed, for an operator; nil if everything of the kind is.
+    /// A description of the allowed values, or nil if every value of the type is allowed.
     public var allowed: String? {
         switch self {
         case .any: nil
@@ -42,7 +42,7 @@ public enum SettingRule: Sendable {
         }
     }
 
-    /// Whether `text`, canonical for its kind, satisfies the rule.
+    /// Whether the canonical value `text` satisfies the rule.
     func isSatisfied(by text: String) -> Bool {
         switch self {
         case .any: true
@@ -71,8 +71,8 @@ public enum SettingRule: Sendable {
         }
     }
 
-    /// How many connections each address may have; nil if `text` is not of that form. Connections are counted by
-    /// addresses in digits, and no name is looked up.
+    /// Parses per-address connection limits, or returns nil if `text` is malformed. Addresses must be IP literals,
+    /// because connections are counted by IP address and host names are not resolved.
     static func connectionCounts(_ text: String) -> [String: Int]? {
         var counts: [String: Int] = [:]
         for entry in SettingKind.entries(text) {

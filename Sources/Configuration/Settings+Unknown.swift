@@ -1,5 +1,5 @@
 extension Settings {
-    /// Names that Kafka had and that no server of generation 4 knows, with what to use.
+    /// The settings that no longer exist in Kafka 4, each with a hint about its replacement.
     private static let gone: [String: String] = [
         "advertised.host.name": "use advertised.listeners",
         "advertised.port": "use advertised.listeners",
@@ -15,12 +15,13 @@ extension Settings {
         "reserved.broker.max.id": "set node.id",
     ]
 
-    /// How a name of `server.properties` is taken.
+    /// The classification of a name in `server.properties`.
     public enum Recognition: Sendable {
         case known(Setting)
-        /// Free names below a known prefix, as plug-ins have.
+        /// A free-form name under a known prefix, such as a plugin's settings.
         case passedThrough
-        /// Kept, without effect; the reason or the nearest known name for the warning.
+        /// An unknown name, which is kept but has no effect. The hint for the warning is a reason or a similar known
+        /// name.
         case unknown(hint: String?)
     }
 
@@ -54,7 +55,7 @@ extension Settings {
         return (String(rest[..<dot]), String(rest[rest.index(after: dot)...]))
     }
 
-    /// The known name that a mistyped one was probably meant to be: at most a third of it differs.
+    /// Returns the known name closest to a misspelled one, if the edit distance is at most a third of its length.
     public static func nearest(to name: String, in rows: [Setting]) -> String? {
         let wanted = Array(name.utf8)
         var best: (distance: Int, name: String)?
@@ -68,7 +69,7 @@ extension Settings {
         return best?.name
     }
 
-    /// Levenshtein's distance, nil above `limit`.
+    /// Returns the Levenshtein distance, or nil if it exceeds `limit`.
     private static func editDistance(_ a: [UInt8], _ b: [UInt8], limit: Int) -> Int? {
         guard abs(a.count - b.count) <= limit else { return nil }
         var previous = Array(0...b.count)

@@ -1,19 +1,19 @@
-/// The one table of settings. Parsing, validation, DescribeConfigs, run-time changes and
-/// `docs/configuration.md` all derive from it; the rows are in `Table/`, one file per subject.
+/// The definitions of all settings. Parsing, validation, DescribeConfigs, dynamic updates and `docs/configuration.md`
+/// derive from them. The definitions are in `Table/`, one file per subject.
 public enum Settings {
-    /// What `server.properties` and the dynamic configuration of brokers know, sorted by name.
+    /// The static and dynamic broker settings, sorted by name.
     public static let broker: [Setting] = sorted([
         quorum, metadataLog, sockets, server, log, cleaner, replication, groupCoordinator, share,
         transactions, security, quotaWindows, metrics, tiered,
     ])
 
-    /// What can be set on a topic, sorted by name.
+    /// The topic settings, sorted by name.
     public static let topic: [Setting] = sorted([topicTable])
 
-    /// What can be set on a group, sorted by name.
+    /// The group settings, sorted by name.
     public static let group: [Setting] = sorted([groupTable])
 
-    /// What can be set on a client-metrics subscription, sorted by name.
+    /// The client metrics subscription settings, sorted by name.
     public static let clientMetrics: [Setting] = sorted([clientMetricsTable])
 
     private static let brokerByName = byName(broker)
@@ -21,13 +21,13 @@ public enum Settings {
     private static let groupByName = byName(group)
     private static let clientMetricsByName = byName(clientMetrics)
 
-    /// The broker's setting of that name. `listener.name.<listener>.<setting>` is not resolved here.
+    /// Returns the broker setting named `name`. This method does not resolve a `listener.name.<listener>.` prefix.
     public static func broker(_ name: String) -> Setting? { brokerByName[name] }
-    /// The topic's setting of that name.
+    /// Returns the topic setting named `name`.
     public static func topic(_ name: String) -> Setting? { topicByName[name] }
-    /// The group's setting of that name.
+    /// Returns the group setting named `name`.
     public static func group(_ name: String) -> Setting? { groupByName[name] }
-    /// The client-metrics subscription's setting of that name.
+    /// Returns the client metrics subscription setting named `name`.
     public static func clientMetrics(_ name: String) -> Setting? { clientMetricsByName[name] }
 
     private static func sorted(_ tables: [[Setting]]) -> [Setting] {

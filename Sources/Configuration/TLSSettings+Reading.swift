@@ -1,9 +1,9 @@
 public import Model
 
 extension TLSSettings {
-    /// Reads `ssl.*` of a node's listener or a client, whose combinations are checked as Kafka does.
+    /// Parses the `ssl.*` settings of a listener or client, and validates their combinations as Kafka does.
     ///
-    /// - Parameter text: the value of a setting; nil, or empty, if it is not set.
+    /// - Parameter text: Returns a setting's value, or nil or an empty string if it is unset.
     public init(reading text: @escaping (String) -> String?) throws(SettingProblem) {
         self.init()
         let reader = Reader(text: text)
@@ -57,7 +57,7 @@ private struct Reader {
     }
 
     private func refuse(_ name: String, _ allowed: String) -> SettingProblem {
-        // Many of these are secrets, so none is repeated.
+        // Many of these settings are secrets, so the error never includes the value.
         SettingProblem(name, value: value(name).map { _ in "[hidden]" }, allowed: allowed)
     }
 
@@ -150,7 +150,7 @@ private struct Reader {
 
     func checksHostNames() throws(SettingProblem) -> Bool {
         let name = "ssl.endpoint.identification.algorithm"
-        // Set and empty is how it is switched off.
+        // An explicit empty value disables host name verification.
         switch (text(name) ?? "https").lowercased() {
         case "": return false
         case "https": return true
@@ -159,7 +159,7 @@ private struct Reader {
         }
     }
 
-    /// Java's own ways to make keys and engines: what they do is not done here.
+    /// Rejects custom Java SSL engine factories and security providers, which Martlet cannot run.
     func refuseClasses() throws(SettingProblem) {
         let defaults = [
             "SunJSSE", "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
@@ -173,8 +173,8 @@ private struct Reader {
 }
 
 extension BrokerSettings {
-    /// The value of `name` for a listener: with the listener's prefix wherever that is set, else without.
-    /// Traps for a name that is not in the table.
+    /// Returns a setting's value for a listener, preferring the listener-prefixed name from any configuration layer.
+    /// Traps if `name` is not in the settings table.
     public func text(_ name: String, of listener: String) -> String? {
         given("listener.name.\(listener.lowercased()).\(name)") ?? text(name)
     }

@@ -1,4 +1,4 @@
-/// Which replicas of a topic a replication throttle holds for (KIP-73): none, all, or `partition:broker` pairs.
+/// The replicas of a topic that a replication throttle applies to (KIP-73): none, all, or `partition:broker` pairs.
 public struct ThrottledReplicas: Hashable, Sendable {
     private struct Pair: Hashable {
         let partition: Int32
@@ -10,7 +10,7 @@ public struct ThrottledReplicas: Hashable, Sendable {
 
     public static let none = ThrottledReplicas("")
 
-    /// Reads `*`, `none`, nothing, or `0:1,1:2`. What is none of these counts for nobody.
+    /// Parses `*`, `none`, an empty string, or a list such as `0:1,1:2`. Malformed entries are ignored.
     public init(_ text: String) {
         isAll = text == "*"
         var pairs: Set<Pair> = []

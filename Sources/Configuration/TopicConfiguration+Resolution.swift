@@ -1,7 +1,8 @@
 internal import Model
 
 extension TopicConfiguration {
-    /// The canonical text of a topic's setting, or why it is refused.
+    /// Validates one topic setting and returns its canonical value. Throws if the name is unknown or the value is
+    /// invalid.
     public static func check(_ name: String, _ value: String) throws(SettingProblem) -> String {
         guard let setting = Settings.topic(name) else {
             let hint = Settings.nearest(to: name, in: Settings.topic)
@@ -10,8 +11,8 @@ extension TopicConfiguration {
         return try setting.check(value)
     }
 
-    /// Checks all settings that a topic would then have, each alone and together; canonical texts.
-    /// Problems are in the order of names.
+    /// Validates a topic's complete set of overrides, individually and in combination, and returns the canonical
+    /// values. Errors are sorted by name.
     public static func check(
         all overrides: [String: String], broker: BrokerSettings
     ) throws(InvalidConfiguration) -> [String: String] {
@@ -22,7 +23,7 @@ extension TopicConfiguration {
         }
     }
 
-    /// What is wrong between values that are right alone.
+    /// The conflicts between values that are each valid individually.
     private var contradictions: [SettingProblem] {
         guard minCompactionLag > maxCompactionLag else { return [] }
         return [
@@ -32,8 +33,7 @@ extension TopicConfiguration {
         ]
     }
 
-    /// The value in force for a topic with `overrides`, where it comes from and what else would have given
-    /// it. Nil if topics have no such setting.
+    /// Returns a topic's effective value with its source and synonyms, or nil if `name` is not a topic setting.
     public static func resolve(
         _ name: String, overrides: [String: String], broker: BrokerSettings
     ) -> ResolvedSetting? {

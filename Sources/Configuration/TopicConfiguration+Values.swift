@@ -1,6 +1,6 @@
 extension TopicConfiguration {
-    /// The settings in force for a topic. Overrides that are unknown or wrong, which a cluster of another
-    /// version may have stored, count as not set.
+    /// Creates a topic's effective configuration. Unknown or invalid overrides, which another version may have stored,
+    /// are ignored.
     public init(overrides: [String: String], broker: BrokerSettings) {
         let values = Values(overrides: overrides, broker: broker)
         let policy = SettingKind.entries(values.text("cleanup.policy"))
@@ -47,7 +47,7 @@ extension TopicConfiguration {
         let overrides: [String: String]
         let broker: BrokerSettings
 
-        /// One of the two lists that only topics have.
+        /// Returns a throttled replica list. These two settings have no broker-level default.
         func throttled(_ name: String) -> ThrottledReplicas {
             guard let setting = Settings.topic(name) else {
                 preconditionFailure("\(name) is a topic's setting")

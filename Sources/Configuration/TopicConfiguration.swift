@@ -1,8 +1,8 @@
-/// How a topic's partitions are kept: the topic's own settings, else the broker's.
+/// A topic's effective configuration: its overrides merged with the broker defaults. Kafka's equivalent is `LogConfig`.
 public struct TopicConfiguration: Hashable, Sendable {
-    /// Which codec batches are stored in.
+    /// The compression codec in which batches are stored.
     public enum Compression: String, Sendable {
-        /// As the producer sent them.
+        /// Keep the codec that the producer used.
         case producer
         case uncompressed
         case gzip
@@ -11,15 +11,15 @@ public struct TopicConfiguration: Hashable, Sendable {
         case zstd
     }
 
-    /// Which time a record carries.
+    /// The source of a record's timestamp.
     public enum TimestampType: String, Sendable {
         case createTime = "CreateTime"
         case logAppendTime = "LogAppendTime"
     }
 
-    /// Old values of a key go.
+    /// Whether `cleanup.policy` includes `compact`.
     public var isCompacted: Bool
-    /// Old segments go. Neither this nor compaction: all is kept for ever (KIP-1161).
+    /// Whether `cleanup.policy` includes `delete`. With neither policy, records are retained forever (KIP-1161).
     public var isDeleted: Bool
     public var compression: Compression
     public var gzipLevel: Int
@@ -27,17 +27,17 @@ public struct TopicConfiguration: Hashable, Sendable {
     public var zstdLevel: Int
     /// How long a compacted log keeps its tombstones.
     public var deleteRetention: Duration
-    /// Between a file's renaming and its removal.
+    /// The delay between renaming a file for deletion and deleting it.
     public var fileDeleteDelay: Duration
-    /// acks=all answers only for what is on disk. Martlet's own.
+    /// Whether acks=all requests are acknowledged only after the records are synced to disk. Specific to Martlet.
     public var flushBeforeAck: Bool
-    /// Records after which a sync is asked for.
+    /// The number of records after which a sync is requested.
     public var flushMessages: Int64
-    /// Time after which a sync is asked for; nil for never.
+    /// The time after which a sync is requested, or nil to disable time-based syncs.
     public var flushInterval: Duration?
     /// Bytes of log between two index entries.
     public var indexIntervalBytes: Int
-    /// Largest batch, in bytes.
+    /// The maximum size of a record batch in bytes.
     public var maxMessageBytes: Int
     public var timestampType: TimestampType
     /// How far ahead of the broker's clock a create time may be.
@@ -47,25 +47,25 @@ public struct TopicConfiguration: Hashable, Sendable {
     public var minCleanableRatio: Double
     public var minCompactionLag: Duration
     public var maxCompactionLag: Duration
-    /// Replicas that must be in sync for acks=all.
+    /// The minimum ISR size for acks=all requests.
     public var minInSyncReplicas: Int
     public var preallocates: Bool
-    /// Leaders whose sending to replicas not in sync is slowed down.
+    /// The replicas that are throttled as leaders when they send to out-of-sync followers.
     public var throttledLeaders: ThrottledReplicas
-    /// Followers whose fetching is slowed down while they are not in sync.
+    /// The replicas that are throttled as followers while they are out of sync.
     public var throttledFollowers: ThrottledReplicas
-    /// Bytes kept of a partition; nil for all.
+    /// The retention limit per partition in bytes, or nil for no limit.
     public var retentionBytes: Int?
-    /// Age kept; nil for ever.
+    /// The retention time, or nil for no limit.
     public var retention: Duration?
     public var segmentBytes: Int
-    /// The largest batch that is taken: no test's small segments hold it back.
+    /// The batch size limit from `segment.bytes`. The test-only `internal.segment.bytes` does not lower it.
     public var segmentBatchMax: Int
     public var indexBytes: Int
-    /// Random part of a segment's age, so that not all partitions roll at once.
+    /// The maximum random jitter in the segment roll time, so that partitions do not all roll at once.
     public var segmentJitter: Duration
-    /// Age at which a segment is closed.
+    /// The age at which a segment rolls.
     public var segmentAge: Duration
-    /// A replica outside the ISR may lead when no other is left.
+    /// Whether a replica outside the ISR may become leader when no other replica is available.
     public var allowsUncleanElection: Bool
 }

@@ -1,28 +1,29 @@
 internal import Metadata
 internal import Model
 
-/// When each broker was last heard of: soft state of the active controller, lost with its leadership.
+/// The heartbeat state of each broker, like Kafka's `BrokerHeartbeatManager`. The active controller keeps it in memory
+/// only and discards it when it loses leadership.
 ///
-/// Only a broker's own silence is evidence (design.md §5). An unfenced broker has a deadline: the end of its
-/// session, or earlier the end of the grace that a broken heartbeat connection or a new controller gives. A
-/// fenced broker has none, but its session still tells whether its process is alive.
+/// Only a broker's own missing heartbeats cause it to be fenced (decision 0004). An unfenced broker has a deadline: its
+/// session timeout, or the earlier end of a grace period after a lost heartbeat connection or a controller failover. A
+/// fenced broker has no deadline, but its session still indicates whether its process is alive.
 struct BrokerLiveness: Sendable {
     struct Contact: Sendable {
-        /// The registration this is about; another one begins anew.
+        /// The broker epoch to which this entry belongs. A registration with another epoch replaces the entry.
         let epoch: BrokerEpoch
         let session: Duration
         var isFenced: Bool
-        /// Nil before the first heartbeat to this controller.
+        /// The time of the last heartbeat, or nil before the first heartbeat to this controller.
         var lastHeard: Instant?
         var isConnectionLost = false
-        /// When silence has lasted long enough.
+        /// When the broker is fenced unless another heartbeat arrives.
         var deadline: Instant
-        /// How far the broker has replayed the metadata log, as it told last.
+        /// The highest metadata offset that the broker has reported as replayed.
         var metadataOffset: Offset = .none
-        /// While fenced: what the broker must have replayed to be unfenced. What it led then is led by others
-        /// now, and it would answer for it otherwise.
+        /// The offset that a fenced broker must replay before it is unfenced. Otherwise it would serve partitions whose
+        /// leadership moved when it was fenced.
         var fenceOffset: Offset
-        /// Set while in controlled shutdown: every active broker must have replayed this before it may stop.
+        /// The offset that every active broker must replay before this broker may stop. Set during controlled shutdown.
         var shutdownOffset: Offset?
         /// Heartbeat responses that wait for a commit. The broker sends no further heartbeat before the response.
         var delayedResponses = 0
@@ -54,9 +55,9 @@ struct BrokerLiveness: Sendable {
 
     func contact(of broker: BrokerID) -> Contact? { contacts[broker] }
 
-    /// A registration appeared, or changed, or this controller has just become active.
+    /// Tracks a new or changed registration. Also called for every registration when this controller becomes active.
     ///
-    /// - Parameter offset: where the log says so.
+    /// - Parameter offset: The metadata log offset of the change.
     mutating func registered(
         _ broker: BrokerRegistration, at offset: Offset, session: Duration, deadline: Instant
     ) {
@@ -107,7 +108,8 @@ struct BrokerLiveness: Sendable {
         }
     }
 
-    /// The connection of its last heartbeat broke without goodbye: it must soon speak on another.
+    /// Shortens the deadline because the broker's heartbeat connection was lost. The broker must send a heartbeat on a
+    /// new connection before `deadline`.
     mutating func connectionLost(by broker: BrokerID, deadline: Instant) {
         guard var contact = contacts[broker] else { return }
         contact.isConnectionLost = true
@@ -119,32 +121,33 @@ struct BrokerLiveness: Sendable {
         contacts[broker]?.shutdownOffset = offset
     }
 
-    /// Nobody's silence counts before `deadline`: this process was not run for a while, or is not known yet.
+    /// Extends all deadlines to at least `deadline`. Used when this process was paused or brokers may not have
+    /// discovered this controller yet.
     mutating func giveTime(until deadline: Instant) {
         for (broker, contact) in contacts where contact.deadline < deadline {
             contacts[broker]?.deadline = deadline
         }
     }
 
-    /// Whether a process with that registration is known to be alive.
+    /// Returns whether the broker process with that epoch has a live session.
     func hasSession(_ broker: BrokerID, epoch: BrokerEpoch, at now: Instant) -> Bool {
         guard let contact = contacts[broker], contact.epoch == epoch else { return false }
         guard let lastHeard = contact.lastHeard, !contact.isConnectionLost else { return false }
         return now < lastHeard + contact.session
     }
 
-    /// When the next unfenced broker has been silent for too long.
+    /// The earliest deadline of any unfenced broker.
     var nextDeadline: Instant? {
         contacts.values.filter(\.canExpire).map(\.deadline).min()
     }
 
-    /// The unfenced broker that has been silent for too long the longest.
+    /// Returns the unfenced broker whose deadline expired first, if any has expired.
     func expired(at now: Instant) -> BrokerID? {
         contacts.filter { $0.value.canExpire && $0.value.deadline <= now }
             .min { ($0.value.deadline, $0.key) < ($1.value.deadline, $1.key) }?.key
     }
 
-    /// The lowest offset replayed by the brokers `among`; nil if there are none.
+    /// Returns the lowest metadata offset replayed by any of `brokers`, or nil if none of them is tracked.
     func lowestOffset(among brokers: [BrokerID]) -> Offset? {
         brokers.compactMap { contacts[$0]?.metadataOffset }.min()
     }

@@ -1,12 +1,12 @@
 internal import Metadata
 internal import Model
 
-/// Names of topics that metrics could not tell apart, as they write `.` as `_`. Made once for a request, and
-/// only if one of its names may collide.
+/// An index of the topic names that could collide in metric names, where `.` is written as `_`. It is built once per
+/// request, and only if a requested name contains one of those characters.
 struct CollidingNames {
     private var byNormalized: [[UInt8]: Identifier]?
 
-    /// The topic whose name a new one called `name` would collide with.
+    /// Returns the existing topic with which a new topic called `name` would collide.
     mutating func collision(of name: Identifier, in image: MetadataImage) -> Identifier? {
         guard TopicName.mayCollide(name) else { return nil }
         var names = byNormalized ?? [:]
@@ -20,7 +20,7 @@ struct CollidingNames {
         return names[TopicName.normalized(name)]
     }
 
-    /// A topic was made.
+    /// Adds a newly created topic to the index.
     mutating func made(_ name: Identifier) {
         guard TopicName.mayCollide(name) else { return }
         byNormalized?[TopicName.normalized(name)] = name

@@ -1,8 +1,8 @@
 public import Metadata
 
-/// Changes of one resource's settings.
+/// The requested config changes for one resource.
 public struct ConfigAlteration: Sendable {
-    /// What is done to one key (KIP-339).
+    /// An IncrementalAlterConfigs operation on one key (KIP-339).
     public enum Operation: Int8, Sendable {
         case set = 0
         case delete = 1
@@ -10,7 +10,7 @@ public struct ConfigAlteration: Sendable {
         case subtract = 3
     }
 
-    /// One key.
+    /// The change to one config key.
     public struct Entry: Sendable {
         public var name: String
         public var operation: Operation
@@ -32,10 +32,10 @@ public struct ConfigAlteration: Sendable {
     }
 }
 
-/// What became of one resource of a request.
+/// The result of altering the configs of one resource.
 public struct ConfigAlterationResult: Sendable {
     public let resource: ConfigResource
-    /// Nil if it was changed, or would have been.
+    /// The error, or nil if the change was applied or passed validation.
     public let error: ControllerError?
 
     public init(resource: ConfigResource, error: ControllerError?) {

@@ -3,8 +3,8 @@ internal import Metadata
 public import Model
 
 extension Controller {
-    /// Adds access rules (KIP-140), each for itself. Answers with an error for each that was refused; a rule that is
-    /// there already stays, which is no error.
+    /// Creates ACLs (KIP-140), validating each independently. The response has one entry per ACL: an error, or nil on
+    /// success. Creating an ACL that already exists succeeds without a change.
     public mutating func createAccessRules(
         _ rules: [AccessRule]
     ) throws(ControllerError) -> ControllerResult<[ControllerError?]> {
@@ -22,8 +22,8 @@ extension Controller {
         return ControllerResult(records, errors)
     }
 
-    /// Removes the access rules that each filter means, and answers with them. A rule that several filters mean is
-    /// told to each.
+    /// Deletes the ACLs that match each filter and returns them per filter. An ACL that matches several filters is
+    /// listed under each.
     public func deleteAccessRules(
         _ filters: [AccessFilter]
     ) throws(ControllerError) -> ControllerResult<[[AccessRule]]> {

@@ -4,7 +4,7 @@ public import Metadata
 internal import Model
 
 extension Controller {
-    /// Changes settings key by key (KIP-339), each resource for itself and as a whole.
+    /// Handles IncrementalAlterConfigs (KIP-339). Each resource is changed atomically and independently of the others.
     public mutating func alterConfigs(
         _ alterations: [ConfigAlteration], validateOnly: Bool
     ) -> ControllerResult<[ConfigAlterationResult]> {
@@ -32,7 +32,7 @@ extension Controller {
         return ControllerResult(draft.records, results)
     }
 
-    /// Replaces all settings of resources: the old request, which forgets what it does not name.
+    /// Handles the legacy AlterConfigs, which replaces all configs of a resource and deletes the keys that it omits.
     public mutating func replaceConfigs(
         _ resources: [(resource: ConfigResource, configs: [(name: String, value: String?)])],
         validateOnly: Bool
@@ -54,7 +54,7 @@ extension Controller {
     }
 
     private mutating func hurryUncleanElection() {
-        // Whoever allows it is waiting for it. The next turn sees the setting, as it is accepted by then.
+        // The operator expects an election now. The timer fires after the config record has been accepted.
         active?.timers.unclean = .zero
     }
 }
@@ -82,7 +82,7 @@ extension Controller {
         let names = touched.sorted()
         let checked = try check(wanted, names, of: alteration.resource)
         let kind = alteration.resource.kind
-        // Brokers read their keys and certificates anew when the setting is written again (KIP-226).
+        // Write broker configs even if unchanged: that makes brokers reload keys and certificates (KIP-226).
         let isHeard = kind == .broker
         for name in names
         where checked[name] != present[name] || isHeard && checked[name] != nil {
@@ -172,7 +172,7 @@ extension Controller {
     /// The limit of dynamic configs of one broker or of the cluster default, which accept unknown keys.
     static let configsPerResourceMax = 1_000
 
-    /// Checks what the resource would have then; only what is touched must be changeable.
+    /// Validates the resource's resulting configs. Only the keys in `touched` must be dynamically updatable.
     private func check(
         _ wanted: [String: String], _ touched: [String], of resource: ConfigResource
     ) throws(ControllerError) -> [String: String] {
@@ -245,7 +245,8 @@ extension Controller {
         }
     }
 
-    /// Who was eligible under another `min.insync.replicas` may not be under the new one (KIP-966).
+    /// Clears the ELR when `min.insync.replicas` changes, because its members may not qualify under the new value
+    /// (KIP-966).
     private func clearEligibleReplicas(
         after resource: ConfigResource, isChanged: Bool, in draft: inout Draft
     ) {
@@ -259,8 +260,8 @@ extension Controller {
 }
 
 extension Draft {
-    /// Forgets who is eligible in one topic, or in all. Where nobody is in sync nothing can have been committed since
-    /// they were, so there all stay, the last known leader too: else nobody could ever lead again.
+    /// Clears the ELR of one topic, or of all topics. A partition with an empty ISR keeps its ELR and last known
+    /// leader: it cannot have committed anything since, and without them it could never elect a leader again.
     mutating func clearEligible(in name: Identifier? = nil) {
         let before = image
         var record = ClearElrRecord()
@@ -274,7 +275,7 @@ extension Draft {
         }
     }
 
-    /// Tells anew who may lead a partition that has nobody in sync.
+    /// Restores the ELR and last known leader of a partition whose ISR is empty.
     private mutating func keepEligible(
         _ topic: TopicImage, _ number: Int32, _ partition: PartitionImage
     ) {

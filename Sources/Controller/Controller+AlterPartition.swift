@@ -2,15 +2,15 @@ internal import InternalRecords
 public import Metadata
 public import Model
 
-/// A leader's wish to change the ISR of one partition (KIP-497).
+/// A leader's request to change the ISR of one partition (KIP-497).
 public struct PartitionAlteration: Sendable {
     public var key: PartitionKey
     public var leaderEpoch: LeaderEpoch
     public var partitionEpoch: PartitionEpoch
-    /// The new ISR, each with the broker epoch the leader knows of it; `.none` if it does not (KIP-903). Without
-    /// the leader itself it asks for another leader, its first member if that can lead.
+    /// The new ISR. Each member has the broker epoch known to the leader, or `.none` if that is unknown (KIP-903). An
+    /// ISR that omits the leader requests a handover to the first member that can lead.
     public var isr: [(broker: BrokerID, epoch: BrokerEpoch)]
-    /// As on the wire: 0 recovered, 1 recovering.
+    /// The leader recovery state as on the wire: 0 for recovered, 1 for recovering.
     public var recoveryState: Int8
 
     public init(
@@ -25,7 +25,7 @@ public struct PartitionAlteration: Sendable {
     }
 }
 
-/// What became of one alteration: the partition as it is then, or an error.
+/// The result of one alteration: the new partition state or an error.
 public struct PartitionAlterationResult: Sendable {
     public let key: PartitionKey
     public let outcome: Result<PartitionImage, ControllerError>
@@ -37,7 +37,7 @@ public struct PartitionAlterationResult: Sendable {
 }
 
 extension Controller {
-    /// A leader shrinks or grows ISRs, or says that it has recovered (raft.md §9, AlterPartition).
+    /// Handles AlterPartition, with which a leader shrinks or expands ISRs or reports that it has recovered (KIP-497).
     public func alterPartitions(
         _ alterations: [PartitionAlteration], by leader: BrokerID, epoch: BrokerEpoch
     ) throws(ControllerError) -> ControllerResult<[PartitionAlterationResult]> {
@@ -73,19 +73,19 @@ extension Controller {
         guard let after = draft.image.partition(key) else {
             preconditionFailure("a change does not remove a partition")
         }
-        // The leadership was handed over, or a finished reassignment has moved it: the asker must stand down.
+        // A handover or a completed reassignment moved the leadership, so the requesting broker must step down.
         guard after.leader == leader, after.leaderEpoch == alteration.leaderEpoch else {
             return .failure(ControllerError(.newLeaderElected))
         }
         return .success(after)
     }
 
-    /// The first rule an alteration breaks, in the order in which they are checked.
+    /// Validates an alteration and returns the first error, or nil if it is valid.
     private func fault(
         in alteration: PartitionAlteration, by leader: BrokerID, of partition: PartitionImage,
         _ draft: Draft
     ) -> ControllerError? {
-        // The sender has seen more of the log than we have: we are not the active controller any more.
+        // The sender has newer metadata than this controller, so another controller must be active.
         if alteration.leaderEpoch > partition.leaderEpoch
             || alteration.partitionEpoch > partition.partitionEpoch
         {

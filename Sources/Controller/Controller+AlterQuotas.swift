@@ -2,10 +2,10 @@ internal import InternalRecords
 public import Metadata
 internal import Model
 
-/// Changes of one entity's limits (KIP-546).
+/// The requested client quota changes for one entity (KIP-546).
 public struct QuotaAlteration: Sendable {
     public var entity: [QuotaEntity.Part]
-    /// By the name of the limit; nil removes it.
+    /// The new values by quota key. A nil value removes the quota.
     public var limits: [(key: String, value: Double?)]
 
     public init(_ entity: [QuotaEntity.Part], _ limits: [(key: String, value: Double?)]) {
@@ -15,8 +15,8 @@ public struct QuotaAlteration: Sendable {
 }
 
 extension Controller {
-    /// Changes limits of clients, each entity for itself and as a whole. Answers with an error for each that was
-    /// refused.
+    /// Handles AlterClientQuotas. Each entity is changed atomically and independently of the others. The response has
+    /// one entry per entity: an error, or nil on success.
     public mutating func alterQuotas(
         _ alterations: [QuotaAlteration], validateOnly: Bool
     ) -> ControllerResult<[ControllerError?]> {
@@ -75,8 +75,8 @@ extension Controller {
                 "Invalid quota entity combination, IP entity should not be combined with User or "
                     + "ClientId")
         }
-        // Connections are counted by addresses in digits, so that a limit on a name would bound nobody. One that
-        // is there already can be removed.
+        // Connections are counted by IP address, so a quota on a host name would never apply. An existing quota on a
+        // host name can still be removed.
         if isAddress, let name = alteration.entity.first?.name,
             !InternetAddress.isInDigits(name.text),
             alteration.limits.contains(where: { $0.value != nil })

@@ -3,10 +3,10 @@ public import InternalRecords
 public import Metadata
 public import Model
 
-/// A change of one credential (KIP-554).
+/// A change to one SCRAM credential (KIP-554).
 public enum ScramAlteration: Sendable {
     case remove(ScramKey)
-    /// With the keys that are made of the password.
+    /// Sets a credential. The record holds the keys derived from the password.
     case set(UserScramCredentialRecord)
 
     var key: ScramKey {
@@ -29,11 +29,11 @@ public enum ScramAlteration: Sendable {
 }
 
 extension Controller {
-    /// Longest salt that is kept, in bytes. Clients make some 20.
+    /// The maximum salt length in bytes. Clients generate about 20.
     static let saltCountMax = 1024
 
-    /// Changes credentials: all that is asked for a user, or nothing. Answers with each user once, by name, and with
-    /// the first thing that was wrong.
+    /// Handles AlterUserScramCredentials. The changes for one user apply atomically. The response lists each user once,
+    /// sorted by name, with that user's first error if there was one.
     public mutating func alterScramCredentials(
         _ alterations: [ScramAlteration]
     ) -> ControllerResult<[(user: Identifier, error: ControllerError?)]> {

@@ -1,16 +1,16 @@
 public import InternalRecords
 internal import Metadata
 
-/// A decision counts wholly or not at all, as a batch of the log does.
+/// Atomicity of controller operations: the records of one operation take effect together or not at all.
 extension Controller {
-    /// Records that one operation may write: as many as a batch holds where the cluster knows no metadata transactions.
+    /// The maximum number of records per operation. Without metadata transactions, they must fit in one batch.
     var recordsMax: Int {
         image.metadataVersion.hasTransactions
             ? ControllerSettings.recordsMax : ControllerSettings.batchRecordsMax
     }
 
-    /// The records as they go to the log: more than a batch holds are a metadata transaction (KIP-868). If its end is
-    /// missing when another controller becomes active, that one aborts it.
+    /// Wraps the records in a metadata transaction if they exceed one batch (KIP-868). If the transaction is still open
+    /// after a failover, the new active controller aborts it.
     public func atomic(_ records: [MetadataRecord]) -> [MetadataRecord] {
         guard records.count > ControllerSettings.batchRecordsMax,
             image.metadataVersion.hasTransactions

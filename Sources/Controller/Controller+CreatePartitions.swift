@@ -2,12 +2,12 @@ internal import InternalRecords
 internal import Metadata
 public import Model
 
-/// A topic that is to have more partitions.
+/// A request to add partitions to one topic.
 public struct PartitionGrowth: Sendable {
     public var topic: Identifier
-    /// Partitions it shall have in all.
+    /// The new total partition count.
     public var count: Int32
-    /// Replicas of each added partition, given by hand; nil to have them placed.
+    /// The manual replica assignment for each new partition, or nil for automatic placement.
     public var assignments: [[BrokerID]]?
 
     public init(topic: Identifier, count: Int32, assignments: [[BrokerID]]? = nil) {
@@ -18,9 +18,9 @@ public struct PartitionGrowth: Sendable {
 }
 
 extension Controller {
-    /// Adds partitions to topics, each for itself (KIP-195).
+    /// Handles CreatePartitions (KIP-195). Each topic succeeds or fails independently.
     ///
-    /// - Parameter isWithinQuota: whether who asks may have so many partitions more (KIP-599).
+    /// - Parameter isWithinQuota: Returns whether the client's mutation quota allows that many partitions (KIP-599).
     public mutating func createPartitions(
         _ topics: [PartitionGrowth], validateOnly: Bool,
         isWithinQuota: (Int) -> Bool = { _ in true }

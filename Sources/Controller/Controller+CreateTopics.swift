@@ -4,11 +4,11 @@ internal import Metadata
 public import Model
 
 extension Controller {
-    /// Makes topics, each for itself: one that is refused does not hold back the others.
+    /// Handles CreateTopics. Each topic succeeds or fails independently.
     ///
     /// - Parameters:
-    ///   - validateOnly: say what would happen and change nothing.
-    ///   - isWithinQuota: whether who asks may have so many partitions more (KIP-599).
+    ///   - validateOnly: If true, the method returns the results but no records.
+    ///   - isWithinQuota: Returns whether the client's mutation quota allows that many partitions (KIP-599).
     ///   - isVisible: Whether an error message may name an existing topic to this client.
     public mutating func createTopics(
         _ topics: [NewTopic], validateOnly: Bool, isWithinQuota: (Int) -> Bool = { _ in true },
@@ -21,7 +21,7 @@ extension Controller {
         var results: [TopicResult<CreatedTopic>] = []
         var refused: Set<Identifier> = []
         for topic in topics {
-            // A name that stands there several times is answered once.
+            // A duplicated topic name gets only one entry in the response.
             guard !named.isRepeated(topic.name) || refused.insert(topic.name).inserted else {
                 continue
             }
@@ -58,7 +58,7 @@ extension Controller {
         let replicas =
             try topic.assignments.isEmpty
             ? placed(topic, &placer) : checkedAssignments(topic, draft)
-        // Each partition is a record: an absurd number is refused before it costs memory.
+        // Each partition needs a record, so reject an excessive count before allocating the records.
         guard replicas.count <= recordsMax else {
             throw ControllerError(
                 .policyViolation, "Excessively large number of partitions per request.")
@@ -218,7 +218,7 @@ extension Controller {
         return sorted.map(\.replicas)
     }
 
-    /// A replica list given by hand (RP-12).
+    /// Validates a manually assigned replica list.
     func checkReplicas(
         _ replicas: [BrokerID], factor: Int?, _ draft: Draft
     ) throws(ControllerError) {
@@ -242,11 +242,12 @@ extension Controller {
         }
     }
 
-    /// Writes a new partition: in sync are those that are up, and the first of them leads.
+    /// Appends the record for a new partition. The ISR consists of the active replicas, and the first one is the
+    /// leader.
     func appendPartition(
         _ key: PartitionKey, _ replicas: [BrokerID], in draft: inout Draft
     ) throws(ControllerError) {
-        // Named methods would copy the draft, a dozen references, for each partition.
+        // Passing `draft.isActive` as a method reference would copy the draft (a dozen references) per partition.
         let isr = replicas.filter { draft.isActive($0) }
         guard let leader = isr.first else {
             throw ControllerError(

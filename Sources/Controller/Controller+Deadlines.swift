@@ -2,35 +2,35 @@ internal import InternalRecords
 internal import Metadata
 public import Model
 
-/// What the controller does without being asked.
+/// The controller's timer-driven tasks.
 extension Controller {
-    /// What a deadline led to, for the household to report.
+    /// The outcome of a timer-driven task, for the driver to report.
     public enum Occasion: Hashable, Sendable {
-        /// Nothing was due, or what was due changed nothing.
+        /// No task was due, or the task changed nothing.
         case nothing
-        /// A broker was silent for too long.
+        /// A broker was fenced because its heartbeat deadline expired.
         case fenced(BrokerID)
-        /// Leaders were brought back to their preferred replicas.
+        /// Leadership was moved back to preferred replicas.
         case balanced(elections: Int)
-        /// Partitions without a leader got one that may lack records.
+        /// Leaderless partitions had an unclean leader election, which may have lost records.
         case electedUncleanly(elections: Int)
-        /// Delegation tokens were removed that nobody had renewed.
+        /// Expired delegation tokens were removed.
         case tokensExpired(count: Int)
-        /// Nothing else was written for a while (KIP-835).
+        /// A no-op record was written because the log was idle (KIP-835).
         case noOp
     }
 
-    /// When `deadlineReached` wants to be called; nil while standing by.
+    /// When the driver must next call `deadlineReached`, or nil on a standby controller.
     public var nextDeadline: Instant? {
         guard let active else { return nil }
         guard let silence = active.liveness.nextDeadline else { return active.timers.next }
         return min(silence, active.timers.next)
     }
 
-    /// Decides the one thing that is due first. Call again while `nextDeadline` is not in the future, each
-    /// time after accepting the records: brokers are fenced one at a time.
+    /// Runs one task that is due. Accept the returned records, then call again while `nextDeadline` is not in the
+    /// future, because brokers are fenced one at a time.
     ///
-    /// - Parameter date: the wall clock, by which tokens expire.
+    /// - Parameter date: The wall-clock time, used for token expiry.
     public mutating func deadlineReached(
         now: Instant, date: Timestamp
     ) -> ControllerResult<Occasion> {
@@ -49,8 +49,8 @@ extension Controller {
         return ControllerResult([], .nothing)
     }
 
-    /// If our own process did not run when silence was due to be noticed, heartbeats may be waiting to be
-    /// read: they get the grace of a new controller.
+    /// Extends the broker deadlines by `activationGrace` if the timer fired late. This process may have been paused,
+    /// and unread heartbeats may be waiting in its sockets.
     private mutating func forgiveStall(now: Instant) {
         guard let due = active?.liveness.nextDeadline else { return }
         guard now - due > settings.stallTolerance else { return }

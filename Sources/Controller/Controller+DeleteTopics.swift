@@ -3,13 +3,13 @@ internal import InternalRecords
 internal import Metadata
 public import Model
 
-/// A topic meant by name or by id.
+/// A reference to a topic by name or by id.
 public enum TopicSelector: Hashable, Sendable {
     case name(Identifier)
     case id(TopicID)
 }
 
-/// What became of one topic to be deleted; name and id as far as they are known.
+/// The result of deleting one topic. The name is nil and the id is zero if they are unknown.
 public struct TopicDeletion: Sendable {
     public let name: Identifier?
     public let id: TopicID
@@ -21,18 +21,18 @@ public struct TopicDeletion: Sendable {
         self.error = error
     }
 
-    /// The same, if success is not known in time: what was refused stays refused with its reason.
+    /// Replaces a success with `error`, for use when the commit is not confirmed in time. An existing error is kept.
     public func overtaken(by error: ControllerError) -> TopicDeletion {
         TopicDeletion(name: name, id: id, error: self.error ?? error)
     }
 }
 
 extension Controller {
-    /// Deletes topics, each for itself.
+    /// Handles DeleteTopics. Each topic succeeds or fails independently.
     ///
     /// - Parameters:
-    ///   - isAllowed: whether who asks may delete the topic of that name.
-    ///   - isWithinQuota: whether who asks may delete so many partitions more (KIP-599).
+    ///   - isAllowed: Returns whether the client is authorized to delete the named topic.
+    ///   - isWithinQuota: Returns whether the client's mutation quota allows deleting that many partitions (KIP-599).
     public func deleteTopics(
         _ topics: [TopicSelector], isAllowed: (Identifier) -> Bool = { _ in true },
         isWithinQuota: (Int) -> Bool = { _ in true }
@@ -41,7 +41,7 @@ extension Controller {
             throw ControllerError(.topicDeletionDisabled, "Topic deletion is disabled.")
         }
         var draft = draft
-        // One may be meant by its name and by its id.
+        // Detect duplicates by id, because a request may refer to one topic both by name and by id.
         let meant = Occurrences(topics.compactMap { topic($0)?.id })
         var results: [TopicDeletion] = []
         for reference in topics {
@@ -59,7 +59,7 @@ extension Controller {
         }
     }
 
-    /// Who may not delete a topic does not learn what it is called, nor whether a name is taken.
+    /// Returns the authorization failure, if any. It reveals neither the name for a topic id nor whether a name exists.
     private func refusal(
         of reference: TopicSelector, _ isAllowed: (Identifier) -> Bool
     ) -> TopicDeletion? {

@@ -2,7 +2,7 @@ internal import InternalRecords
 internal import Metadata
 public import Model
 
-/// One replica's directory, as its broker tells it (KIP-858).
+/// The log directory of one replica, as reported by its broker (KIP-858).
 public struct DirectoryAssignment: Hashable, Sendable {
     public let directory: DirectoryID
     public let key: PartitionKey
@@ -14,7 +14,7 @@ public struct DirectoryAssignment: Hashable, Sendable {
 }
 
 extension Controller {
-    /// A broker tells which directory holds which of its replicas.
+    /// Handles AssignReplicasToDirs, with which a broker reports the log directory of each replica.
     ///
     /// - Returns: an error code for each assignment, in order.
     public func assignReplicas(
@@ -60,13 +60,13 @@ extension Controller {
         return .none
     }
 
-    /// Replicas that turn out to lie in a directory that is offline.
+    /// Removes the broker from the ISR of partitions whose replicas were assigned to an offline directory.
     private func leaveOffline(_ keys: [PartitionKey], _ broker: BrokerID, in draft: inout Draft) {
         for key in keys {
             guard let topic = draft.image.topic(key.topicID) else { continue }
             guard let partition = topic.partition(key.partition) else { continue }
             guard partition.isr.contains(broker) else { continue }
-            // Its directory is not online, so it is not acceptable any more.
+            // The directory is offline, so the change already excludes this replica from leadership.
             var change = draft.change(of: partition, key, in: topic.name)
             change.isr = partition.isr.filter { $0 != broker }
             draft.append(change)

@@ -2,10 +2,10 @@ internal import InternalRecords
 internal import Metadata
 public import Model
 
-/// What became of one wished election.
+/// The result of a requested leader election for one partition.
 public struct ElectionResult: Sendable {
     public let partition: TopicPartition
-    /// Nil if it took place.
+    /// The error, or nil if a leader was elected.
     public let error: ControllerError?
 
     public init(partition: TopicPartition, error: ControllerError?) {
@@ -15,10 +15,12 @@ public struct ElectionResult: Sendable {
 }
 
 extension Controller {
-    /// Elects leaders on command (KIP-183, KIP-460).
+    /// Handles ElectLeaders (KIP-183, KIP-460).
     ///
-    /// - Parameter partitions: nil for all; then partitions that need no election are not in the answer.
-    /// - Parameter isUnclean: take any replica that is up if nobody in sync is; else the preferred one.
+    /// - Parameter partitions: The partitions, or nil for all. With nil, the response omits partitions that need no
+    ///   election.
+    /// - Parameter isUnclean: If true, any active replica may be elected when no in-sync replica is available. If
+    ///   false, the preferred replica is elected.
     public func electLeaders(
         of partitions: [TopicPartition]?, isUnclean: Bool
     ) -> ControllerResult<[ElectionResult]> {

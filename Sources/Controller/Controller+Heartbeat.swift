@@ -2,16 +2,16 @@ internal import InternalRecords
 internal import Metadata
 public import Model
 
-/// A broker's sign of life, and what it wants.
+/// A BrokerHeartbeat request: the broker's metadata progress and the state that it requests.
 public struct BrokerHeartbeat: Sendable {
     public var broker: BrokerID
     public var epoch: BrokerEpoch
-    /// How far it has replayed the metadata log.
+    /// The last metadata log offset that the broker has replayed.
     public var metadataOffset: Offset
     public var wantsFence: Bool
     public var wantsShutdown: Bool
     public var offlineDirectories: [DirectoryID]
-    /// Nil if the broker is of a version that does not tell.
+    /// The cordoned directories, or nil if the broker's version does not report them.
     public var cordonedDirectories: [DirectoryID]?
 
     public init(
@@ -29,7 +29,7 @@ public struct BrokerHeartbeat: Sendable {
     }
 }
 
-/// What the controller made of a heartbeat.
+/// The controller's response to a broker heartbeat.
 public struct BrokerHeartbeatReply: Hashable, Sendable {
     /// The broker has replayed its own registration.
     public let isCaughtUp: Bool
@@ -44,12 +44,12 @@ public struct BrokerHeartbeatReply: Hashable, Sendable {
 }
 
 extension Controller {
-    /// What a broker is to the controller. From → to:
+    /// A broker's lifecycle state on the controller, like Kafka's `BrokerControlState`. The transitions are:
     ///
     ///     fenced → fenced, unfenced, stopping
     ///     unfenced → unfenced, fenced, shuttingDown, stopping
-    ///     shuttingDown → shuttingDown, stopping; fenced only by its silence
-    ///     stopping: fenced for good; the process may end
+    ///     shuttingDown → shuttingDown, stopping; fenced only by a heartbeat timeout
+    ///     stopping: permanently fenced; the process may exit
     private enum BrokerState {
         case fenced
         case unfenced
@@ -57,7 +57,7 @@ extension Controller {
         case stopping
     }
 
-    /// A broker lives, and tells what it wants (raft.md §9, Heartbeats and fencing).
+    /// Handles BrokerHeartbeat: renews the broker's session and applies the state change that it requests (KIP-631).
     public mutating func heartbeat(
         _ beat: BrokerHeartbeat, now: Instant
     ) throws(ControllerError) -> ControllerResult<BrokerHeartbeatReply> {
@@ -75,11 +75,11 @@ extension Controller {
         return ControllerResult(draft.records, reply)
     }
 
-    /// The connection on which the broker's last heartbeat came is gone (design.md §5).
+    /// Shortens a broker's deadline because the connection that carried its last heartbeat was lost (decision 0004).
     ///
-    /// - Parameter wasClosed: the broker's own kernel said so, which it does when the process is gone or has closed the
-    ///   connection. Otherwise somebody on the way may have broken it here only, and the broker may believe for
-    ///   as long as its lease lasts that it is heard.
+    /// - Parameter wasClosed: Whether the broker's host closed the connection, which means that the process exited or
+    ///   closed the socket. Otherwise a middlebox may have broken only this side, and the broker may keep acting as
+    ///   leader until its lease expires.
     public mutating func connectionLost(by broker: BrokerID, wasClosed: Bool, now: Instant) {
         var deadline = now + settings.connectionGrace
         if !wasClosed, let heard = active?.liveness.contact(of: broker)?.lastHeard {
@@ -88,21 +88,21 @@ extension Controller {
         active?.liveness.connectionLost(by: broker, deadline: deadline)
     }
 
-    /// This controller has just become active, because its connection to the leader before it broke without
-    /// goodbye: the broker in that process must soon speak, as after a broken heartbeat connection.
+    /// Shortens the deadline of the broker that shares a process with the previous active controller. Call this after a
+    /// failover caused by a lost connection to that process. It is treated like a lost heartbeat connection.
     ///
-    /// The grace has run since the connection broke, but hearing of a new controller takes time too.
+    /// The grace period runs from the connection loss, but the broker also gets time to discover the new controller.
     ///
-    /// - Parameter since: when the connection broke.
+    /// - Parameter since: When the connection was lost.
     public mutating func predecessorLost(_ predecessor: BrokerID, since: Instant, now: Instant) {
         let deadline = max(
             since + settings.connectionGrace, now + settings.introductionGrace)
         active?.liveness.connectionLost(by: predecessor, deadline: deadline)
     }
 
-    /// This controller has just become active, because the leader before it resigned: until then that one answered
-    /// heartbeats, and nobody had to fall silent before this one was elected. Whoever does not hear of it counts on
-    /// what the last answer was worth.
+    /// Extends all broker deadlines after a failover caused by a resignation. The previous controller responded to
+    /// heartbeats until it resigned, and no timeout preceded this election. A broker that has not discovered the new
+    /// controller may therefore still hold the lease from its last heartbeat response.
     public mutating func predecessorResigned(at resignation: Instant) {
         active?.liveness.giveTime(until: resignation + settings.brokerLease)
     }
@@ -131,7 +131,8 @@ extension Controller {
         beat.metadataOffset.rawValue >= broker.epoch.rawValue
     }
 
-    /// A fenced broker that has replayed its registration, and that others took over what it led.
+    /// Returns whether a fenced broker may be unfenced. It must have replayed its registration and the leader changes
+    /// that its fencing caused.
     private func mayServe(_ broker: BrokerRegistration, _ beat: BrokerHeartbeat) -> Bool {
         guard isCaughtUp(broker, beat) else { return false }
         guard let contact = active?.liveness.contact(of: broker.id) else { return false }
@@ -139,7 +140,7 @@ extension Controller {
     }
 
     private func nextState(of broker: BrokerRegistration, _ beat: BrokerHeartbeat) -> BrokerState {
-        // Without a directory it can serve nothing, until it registers anew.
+        // A broker that has lost all log directories stays fenced until it registers again.
         let mustBeFenced = beat.wantsFence || hasLostAll(broker, beat)
         if broker.isFenced {
             if beat.wantsShutdown { return .stopping }
@@ -151,7 +152,7 @@ extension Controller {
         return leadsSomething(broker.id) ? .shuttingDown : .stopping
     }
 
-    /// It leads nothing, and everybody else knows that.
+    /// Returns whether the broker leads no partition and all other active brokers have replayed the leader changes.
     private func mayStop(_ broker: BrokerRegistration) -> Bool {
         guard !leadsSomething(broker.id) else { return false }
         guard let liveness = active?.liveness else { return false }
@@ -177,7 +178,8 @@ extension Controller {
         case .unfenced: if broker.isFenced { draft.unfence(broker) }
         case .shuttingDown: if !broker.isInControlledShutdown { draft.beginShutdown(of: broker) }
         case .stopping:
-            // Whoever brings this registration's epoch back has come to its end in order.
+            // Always record the controlled shutdown, so that a later registration with this previous epoch counts as
+            // clean.
             if !broker.isInControlledShutdown { draft.beginShutdown(of: broker) }
             if !broker.isFenced { draft.fence(broker) }
         }
@@ -189,13 +191,13 @@ extension Controller {
         return !online.isEmpty && online.allSatisfy(beat.offlineDirectories.contains)
     }
 
-    /// Directories that went offline, and the cordoned ones (KIP-858, KIP-1066).
+    /// Records the broker's newly offline directories and its cordoned directories (KIP-858, KIP-1066).
     private func takeDirectories(
         _ beat: BrokerHeartbeat, of broker: BrokerRegistration, in draft: inout Draft
     ) {
         guard image.metadataVersion.hasDirectories else { return }
         let lost = broker.directories.filter(beat.offlineDirectories.contains)
-        // A record without directories would mean "unchanged": a broker that lost all is fenced.
+        // An empty list in the record would mean "unchanged", so a broker that lost all directories is fenced instead.
         if !lost.isEmpty, !hasLostAll(broker, beat) { draft.lostDirectories(lost, of: broker) }
         guard image.metadataVersion.hasCordonedDirectories else { return }
         guard let told = beat.cordonedDirectories?.sorted(by: isOrdered) else { return }

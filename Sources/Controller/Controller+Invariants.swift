@@ -2,18 +2,18 @@ public import InternalRecords
 internal import Metadata
 internal import Model
 
-/// Records that keep the invariants, and what they make of the cluster.
+/// Records that have passed the invariant checks, with the metadata image that results from them.
 public struct CheckedRecords: Sendable {
     public let records: [MetadataRecord]
     let changes: [MetadataChange]
     let image: MetadataImage
 }
 
-/// What must hold after everything an active controller writes (raft.md R1, R10). Being wrong here loses
-/// records, so these checks stay on in release builds.
+/// Invariant checks on everything that the active controller writes. A violation can lose data, so the checks also run
+/// in release builds.
 extension Controller {
-    /// Looks at records before they are written. A wrong decision is our mistake, but who made it must not end over
-    /// it: the next controller would be asked the same, or find it in the log.
+    /// Validates records before they are appended. A violation is a bug, but this method throws instead of trapping:
+    /// the next controller would receive the same request, or replay the same records, and crash too.
     public func check(_ records: [MetadataRecord]) throws(ControllerError) -> CheckedRecords {
         var next = image
         var changes: [MetadataChange] = []
@@ -38,7 +38,8 @@ extension Controller {
         ControllerError(.unknownServerError, "The controller's decision \(reason)")
     }
 
-    /// A fenced broker is in no ISR, except as the last member of one without a leader.
+    /// Returns a partition whose new ISR contains a fenced broker. A fenced broker may only be the last ISR member of a
+    /// leaderless partition.
     private func partitionCountingOnFenced(
         after records: [MetadataRecord], in image: MetadataImage
     ) -> PartitionKey? {

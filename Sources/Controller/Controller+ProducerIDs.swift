@@ -3,7 +3,7 @@ internal import Metadata
 public import Model
 
 extension Controller {
-    /// Hands a broker a block of producer ids that nobody else will get.
+    /// Handles AllocateProducerIds: reserves a unique block of producer ids for a broker.
     public func allocateProducerIDs(
         to broker: BrokerID, epoch: BrokerEpoch
     ) throws(ControllerError) -> ControllerResult<Range<Int64>> {

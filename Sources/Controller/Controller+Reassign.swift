@@ -2,10 +2,10 @@ internal import InternalRecords
 public import Metadata
 public import Model
 
-/// A wish to move the replicas of one partition (KIP-455).
+/// A request to reassign the replicas of one partition (KIP-455).
 public struct Reassignment: Sendable {
     public var partition: TopicPartition
-    /// Nil ends the one under way and goes back.
+    /// The target replicas, or nil to cancel the reassignment in progress.
     public var target: [BrokerID]?
 
     public init(_ partition: TopicPartition, to target: [BrokerID]?) {
@@ -14,10 +14,10 @@ public struct Reassignment: Sendable {
     }
 }
 
-/// What became of one reassignment.
+/// The result of one reassignment request.
 public struct ReassignmentResult: Sendable {
     public let partition: TopicPartition
-    /// Nil if it is under way, done, or was ended as wished.
+    /// The error, or nil if the reassignment was started, completed or cancelled as requested.
     public let error: ControllerError?
 
     public init(partition: TopicPartition, error: ControllerError?) {
@@ -27,10 +27,10 @@ public struct ReassignmentResult: Sendable {
 }
 
 extension Controller {
-    /// Begins, replaces or ends reassignments, each for itself. One that is under way ends by itself when the
-    /// leader tells that the new replicas are in sync (`alterPartitions`).
+    /// Starts, replaces or cancels reassignments, each independently. A reassignment completes when the leader reports
+    /// through `alterPartitions` that the new replicas are in sync.
     ///
-    /// - Parameter mayChangeFactor: whether a partition may get another number of replicas.
+    /// - Parameter mayChangeFactor: Whether a reassignment may change the replication factor.
     public func reassign(
         _ wishes: [Reassignment], mayChangeFactor: Bool
     ) -> ControllerResult<[ReassignmentResult]> {
@@ -79,7 +79,7 @@ extension Controller {
         draft.append(change)
     }
 
-    /// The new replicas come first, in their order; those that leave stay behind them until it is done.
+    /// Starts a reassignment. The replica list becomes the target replicas in order, followed by those being removed.
     private func begin(
         _ target: [BrokerID], of partition: PartitionImage, mayChangeFactor: Bool,
         _ change: inout PartitionChange, _ draft: Draft
@@ -93,7 +93,7 @@ extension Controller {
                 "The replication factor is changed from \(factor) to \(target.count)")
         }
         let removing = partition.replicas.filter { !target.contains($0) }.sorted()
-        // Who was being added and still is may lack records: it counts as added.
+        // A replica that an earlier reassignment was adding may lack records, so it still counts as being added.
         let adding = target.filter { !before.contains($0) }.sorted()
         change.reassign(to: target + removing, adding: adding, removing: removing) {
             draft.defaultDirectory(on: $0)
@@ -116,7 +116,7 @@ extension Controller {
                 "Unable to revert partition assignment for \(name.topic):\(name.partition) because "
                     + "it would require an unclean leader election.")
         }
-        // The new replicas have what there is: it is not given up for a partition that nobody leads.
+        // Only the new replicas are in sync. Do not discard their data if that leaves the partition without a leader.
         guard !isUnclean || before.contains(where: change.acceptable.contains) else {
             throw ControllerError(
                 .invalidReplicaAssignment,
@@ -127,10 +127,11 @@ extension Controller {
     }
 }
 
-// MARK: - What is under way
+// MARK: - Reassignments in progress
 
 extension MetadataImage {
-    /// The reassignments under way, of the named partitions or of all, in order of topics and numbers.
+    /// Returns the reassignments in progress for `wanted`, or for all partitions in topic and partition order if it is
+    /// nil.
     public func reassignments(
         of wanted: [TopicPartition]?
     ) -> [(partition: TopicPartition, state: PartitionImage)] {

@@ -2,18 +2,18 @@ internal import InternalRecords
 public import Metadata
 public import Model
 
-/// A broker that wants to join (raft.md §9, Registration).
+/// A BrokerRegistration request (KIP-631).
 public struct BrokerEnrollment: Sendable {
     public var broker: BrokerID
     public var clusterID: String
-    /// One per process.
+    /// An id that is unique to each run of the broker process.
     public var incarnationID: UUID
     public var endpoints: [Endpoint]
     public var features: [FeatureRange]
     public var rack: Identifier?
-    /// Ids of all directories it can use.
+    /// The ids of the broker's usable log directories.
     public var directories: [DirectoryID]
-    /// The epoch it had before it stopped, if its directories hold what it had then.
+    /// The broker's epoch before the restart if its log directories are intact, otherwise `.none`.
     public var previousEpoch: BrokerEpoch
 
     public init(
@@ -33,9 +33,9 @@ public struct BrokerEnrollment: Sendable {
 }
 
 extension Controller {
-    /// Registers a broker, or amends the registration of the same process.
+    /// Registers a broker, or updates the registration if the incarnation id is unchanged.
     ///
-    /// - Parameter nextOffset: where the first of the records will be appended: the epoch is made of it.
+    /// - Parameter nextOffset: The offset at which the first record will be appended. The broker epoch derives from it.
     /// - Returns: the broker's epoch.
     public func registerBroker(
         _ request: BrokerEnrollment, nextOffset: Offset, now: Instant
@@ -51,7 +51,7 @@ extension Controller {
         if let known {
             if !isSameProcess { retire(known, request, in: &draft) }
         } else {
-            // It may have been unregistered: with the registration went what its disks could be compared with.
+            // The broker may have been unregistered, which leaves no epoch to verify a clean shutdown against.
             draft.stoppedUncleanly(request.broker)
         }
         let epoch = isSameProcess ? known?.epoch : nil
@@ -69,11 +69,12 @@ extension Controller {
         return ControllerResult(draft.records, registration.epoch)
     }
 
-    /// The former incarnation is gone. If the new one brings what it had, and the old one had said that it goes,
-    /// it counts as merely fenced; if it was killed, that holds for what it had on disk.
+    /// Handles the end of a broker's previous incarnation. If the new one reports the previous epoch and the old one
+    /// was in controlled shutdown, the broker is only fenced. If the old one was killed, that applies only to topics
+    /// that fsync before acknowledging. Without the previous epoch, the shutdown is unclean.
     ///
-    /// A broker that has said it goes takes the note of its registration back before, so that it brings one only
-    /// if it came to its end in order.
+    /// A broker withdraws its stored registration before it requests a controlled shutdown, so it then reports a
+    /// previous epoch only if the shutdown completed.
     private func retire(
         _ known: BrokerRegistration, _ request: BrokerEnrollment, in draft: inout Draft
     ) {
@@ -81,7 +82,7 @@ extension Controller {
             draft.stoppedUncleanly(known.id)
             return
         }
-        // Kafka's brokers bring an epoch after an orderly end only.
+        // Apache Kafka brokers report a previous epoch only after a clean shutdown.
         let isOrderly = known.isInControlledShutdown || !known.isMartlet
         if isOrderly { draft.fence(known) } else { draft.killed(known) }
     }
@@ -132,7 +133,7 @@ extension Controller {
         }
     }
 
-    /// Every finalized level must be one the node speaks; a level that is not finalized counts as 0.
+    /// Checks that the node supports the finalized level of every feature. A feature that is not finalized has level 0.
     private func checkFeatures(
         _ features: [FeatureRange], of node: String
     ) throws(ControllerError) {
@@ -160,7 +161,7 @@ extension Controller {
     }
 }
 
-// MARK: - Controllers, and leaving
+// MARK: - Controller registration and broker unregistration
 
 extension Controller {
     /// Registers a controller (KIP-919).
@@ -180,7 +181,7 @@ extension Controller {
         return ControllerResult([.registerController(registration.record)], ())
     }
 
-    /// Removes a broker's registration for good (KIP-631). Its replicas stay in the replica lists.
+    /// Permanently removes a broker's registration (KIP-631). The broker stays in the partitions' replica lists.
     public func unregisterBroker(
         _ broker: BrokerID
     ) throws(ControllerError) -> ControllerResult<Void> {
@@ -197,7 +198,7 @@ extension Controller {
         ControllerError(.notController, "The active controller is another one")
     }
 
-    /// The registration a broker claims to have, or STALE_BROKER_EPOCH.
+    /// Returns the broker's registration, or throws STALE_BROKER_EPOCH if it is missing or has another epoch.
     func checkedBroker(
         _ broker: BrokerID, _ epoch: BrokerEpoch
     ) throws(ControllerError) -> BrokerRegistration {

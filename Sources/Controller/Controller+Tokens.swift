@@ -3,16 +3,16 @@ public import InternalRecords
 internal import Metadata
 public import Model
 
-/// A delegation token that somebody asks for (KIP-48, KIP-373). Who is named, is as `User:ann`.
+/// A request to create a delegation token (KIP-48, KIP-373). Principals have the form `User:ann`.
 public struct NewToken: Sendable {
-    /// Made up by the caller, who signs it.
+    /// The token id. The caller generates and signs it.
     public let id: Identifier
-    /// Whose rights go with the token.
+    /// The principal whose permissions the token carries.
     public let owner: Identifier
     public let requester: Identifier
-    /// Who may renew the token and end it beside its owner.
+    /// The principals besides the owner that may renew or expire the token.
     public let renewers: [Identifier]
-    /// How long the token may be renewed; nil for as long as any.
+    /// The maximum lifetime including renewals, or nil for the configured maximum.
     public let lifetime: Duration?
 
     public init(
@@ -27,14 +27,16 @@ public struct NewToken: Sendable {
     }
 }
 
-/// Delegation tokens: services get them to act for a user for a time, without his password (KIP-48, KIP-900).
+/// Delegation tokens, which let a service act for a user for a limited time without the user's credentials (KIP-48,
+/// KIP-900).
 extension Controller {
-    /// Bytes of the names in one token, which is one record.
+    /// The maximum total bytes of the principal names in a token, which must fit in one record.
     static let tokenNamesMax = 32 << 10
-    /// Tokens that one user may have asked for: whoever logs in may ask for his own, and each is in memory everywhere.
+    /// The maximum number of tokens per requester. Any authenticated user may create tokens, and every node keeps all
+    /// of them in memory.
     static let tokensOfRequesterMax = 10_000
 
-    /// Issues a token that is good until it is not renewed in time.
+    /// Creates a token, which expires unless it is renewed in time.
     public func createToken(
         _ token: NewToken, at now: Timestamp
     ) throws(ControllerError) -> ControllerResult<DelegationTokenRecord> {
@@ -59,7 +61,7 @@ extension Controller {
         return ControllerResult([.delegationToken(record)], record)
     }
 
-    /// Has a token live on for a while, nil for as long as it may without renewal. Answers with its new end.
+    /// Renews a token for `period`, or for `delegation.token.expiry.time.ms` if it is nil. Returns the new expiry time.
     public func renewToken(
         _ id: Identifier?, by principal: Identifier, for period: Duration?, at now: Timestamp
     ) throws(ControllerError) -> ControllerResult<Timestamp> {
@@ -67,7 +69,7 @@ extension Controller {
         return prolonged(token, for: min(period ?? tokenPeriod, tokenPeriod), at: now)
     }
 
-    /// Sets the end of a token, nil for now. Answers with it.
+    /// Sets a token to expire after `period`, or removes it immediately if `period` is nil. Returns the expiry time.
     public func expireToken(
         _ id: Identifier?, by principal: Identifier, after period: Duration?, at now: Timestamp
     ) throws(ControllerError) -> ControllerResult<Timestamp> {
@@ -76,7 +78,7 @@ extension Controller {
         return ControllerResult([Self.removal(of: token)], now)
     }
 
-    /// Removes tokens that were not renewed.
+    /// Removes expired tokens.
     mutating func removeExpiredTokens(
         now: Instant, date: Timestamp
     ) -> ControllerResult<Occasion> {
@@ -89,7 +91,7 @@ extension Controller {
             Array(records), records.isEmpty ? .nothing : .tokensExpired(count: records.count))
     }
 
-    // MARK: Pieces
+    // MARK: Helpers
 
     private var tokenPeriod: Duration {
         settings.broker.duration("delegation.token.expiry.time.ms")
@@ -107,7 +109,7 @@ extension Controller {
         }
     }
 
-    /// The token of that id, if it is good and somebody may change it.
+    /// Returns the token with that id. Throws if it is unknown or expired, or if `principal` may not renew it.
     private func ownToken(
         _ id: Identifier?, of principal: Identifier, at now: Timestamp
     ) throws(ControllerError) -> DelegationTokenRecord {
@@ -145,10 +147,10 @@ extension Controller {
 }
 
 extension ControllerSettings {
-    /// Whether there is a secret that tokens are signed with.
+    /// Whether the secret key for signing delegation tokens is configured.
     var hasTokens: Bool { broker.text("delegation.token.secret.key")?.isEmpty == false }
 
-    /// How often tokens are looked for that have expired.
+    /// The interval between scans for expired tokens.
     var tokenCheckInterval: Duration {
         broker.duration("delegation.token.expiry.check.interval.ms")
     }

@@ -4,11 +4,11 @@ internal import Metadata
 internal import Model
 
 extension Controller {
-    /// Raises or lowers finalized levels: all that is asked, or nothing.
+    /// Handles UpdateFeatures: upgrades or downgrades finalized feature levels atomically.
     ///
-    /// A level is set only if every registered broker and every controller of the quorum speaks it, so that
-    /// all nodes can follow the log from this record on. The error is that of the first update refused. Answers
-    /// the level of `kraft.version` that the quorum is then to write by itself, if it is to (KIP-853).
+    /// A level is set only if every registered broker and every quorum controller supports it, so that all nodes can
+    /// keep replaying the log. The first rejected update determines the error. The response is the new `kraft.version`
+    /// level, if any, which the Raft layer must then write itself (KIP-853).
     public func updateFeatures(
         _ updates: [FeatureUpdate], validateOnly: Bool, quorum: QuorumMembership
     ) throws(ControllerError) -> ControllerResult<Int16?> {
@@ -52,7 +52,7 @@ extension Controller {
         case FeatureName.kraftVersion: try checkKRaftVersion(update, present, quorum)
         default: try checkDependencies(of: update, among: updates)
         }
-        // What is already so writes nothing, and the quorum writes its own.
+        // An unchanged level needs no record, and the Raft layer writes `kraft.version` itself.
         guard update.feature != FeatureName.kraftVersion else { return }
         if update.level != present { append(update, to: &draft) }
     }
@@ -62,7 +62,7 @@ extension Controller {
             if update.level > 0 {
                 shareMinInSync(in: &draft)
             } else {
-                // Nobody keeps them from here on, and old ones must not be believed after a later upgrade.
+                // ELRs are no longer maintained. Clear them, so that a later upgrade does not trust stale ones.
                 draft.clearEligible()
             }
         }
@@ -70,7 +70,7 @@ extension Controller {
         for record in BootstrapRecords.records(for: levels) { draft.append(record) }
     }
 
-    /// The level in force.
+    /// Returns the feature's current finalized level.
     private func level(of feature: String, _ quorum: QuorumMembership) -> Int16 {
         switch feature {
         case FeatureName.metadataVersion: image.metadataVersion.level
@@ -86,10 +86,10 @@ extension Controller {
     }
 }
 
-// MARK: - Who speaks it
+// MARK: - Node support
 
 extension Controller {
-    /// Why the level cannot be set: the first node that does not speak it. Nil if all do.
+    /// Returns a message naming the first node that does not support the level, or nil if all nodes support it.
     private func reasonNotSupported(_ update: FeatureUpdate, _ quorum: QuorumMembership) -> String?
     {
         let own = BootstrapRecords.finalizable.first { $0.name == update.feature }
@@ -128,7 +128,7 @@ extension Controller {
         _ node: String, _ levels: ClosedRange<Int16>?, _ update: FeatureUpdate
     ) -> String? {
         guard let levels else {
-            // Unknown to the node is like off.
+            // A node that does not list a feature supports only level 0.
             return update.level == 0 && isKnown(update.feature)
                 ? nil : "\(node) does not support this feature."
         }
@@ -141,10 +141,10 @@ extension Controller {
     }
 }
 
-// MARK: - What a level needs
+// MARK: - Level requirements
 
 extension Controller {
-    /// A lower level must be able to hold what the higher one wrote. Kafka cannot discard it either (KIP-778).
+    /// Rejects a downgrade that would lose metadata. Kafka does not support such downgrades either (KIP-778).
     private func checkMetadataVersion(
         _ update: FeatureUpdate, _ kind: FeatureUpdate.Kind
     ) throws(ControllerError) {
@@ -192,8 +192,8 @@ extension Controller {
 // MARK: - Eligible leader replicas
 
 extension Controller {
-    /// With eligible leader replicas on, `min.insync.replicas` is one value for the cluster, and stands in the
-    /// log: who is eligible follows from it, and a controller's own file must not decide that (KIP-966).
+    /// Writes a cluster-wide `min.insync.replicas` to the log if none is set, and removes per-broker values. The ELR
+    /// depends on this config, so it must not come from one controller's static config (KIP-966).
     func shareMinInSync(in draft: inout Draft) {
         let name = "min.insync.replicas"
         let everybody = ConfigResource(.broker, "")

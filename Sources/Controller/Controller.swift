@@ -3,35 +3,34 @@ public import Metadata
 public import Model
 internal import Configuration
 
-/// The mind of a controller, active or standing by.
+/// The state machine of an active or standby controller. It corresponds to Kafka's `QuorumController`.
 ///
-/// **Decide, check, append, accept.** A decision returns records and an answer and leaves the image alone; the
-/// household has them checked, appends them to the quorum's log and hands them to `accept`, which changes the
-/// provisional image, so that the next decision sees them; the answer goes out when the log's high watermark
-/// passes them.
+/// **Decide, check, append, accept.** An operation returns records and a response without changing the image. The
+/// driver validates the records with `check`, appends them to the metadata log and passes them to `accept`. That
+/// updates the uncommitted image, so the next operation sees them. The driver sends the response once the high
+/// watermark has passed the records.
 ///
-/// **Committed.** Beside it the committed log is always replayed, whoever wrote it. So a controller that
-/// stands by is active at once when it is elected, and one that loses leadership returns to what is committed
-/// and forgets the rest, wherever in its decisions the log was cut. Images are persistent values, and as soon
-/// as nothing is pending the two are one again, so keeping both costs nothing.
+/// **Committed state.** Every controller also replays the committed log. A standby can therefore become active as soon
+/// as it is elected. A controller that loses leadership reverts to the committed image, wherever the log is truncated.
+/// Images are persistent data structures, and the two images are merged whenever nothing is pending, so keeping both is
+/// cheap.
 ///
-/// Beside the image there is soft state that lives and dies with a leadership: who was heard when
-/// (`BrokerLiveness`), and the timers. Time comes in as `now`; the next moment at which something is to be
-/// decided without being asked leaves as `nextDeadline`.
+/// The active controller also has in-memory state that lasts for one term: broker heartbeats (`BrokerLiveness`) and
+/// timers. The driver passes the time as `now`, and `nextDeadline` gives the time of the next timer-driven task.
 public struct Controller: Sendable {
     public let settings: ControllerSettings
-    /// The cluster as far as this controller decided or read it.
+    /// The latest metadata image. On the active controller it includes uncommitted records.
     public private(set) var image = MetadataImage()
     /// Nil while another controller is active.
     var active: Active?
-    /// The settings of this node with the cluster's dynamic ones, for topics that leave something open.
+    /// This node's static configs merged with the dynamic broker configs. They supply the topic defaults.
     private(set) var broker: BrokerSettings
     private(set) var defaults: TopicDefaults
     var chance: PRNG
-    /// The committed log, replayed.
+    /// The replayed state of the committed log.
     private var log = MetadataReplay()
 
-    /// - Parameter seed: chance for topic ids and placement; another one for each start of a process.
+    /// - Parameter seed: The random seed for topic ids and replica placement. Use a new one for each process start.
     public init(_ settings: ControllerSettings, seed: UInt64) {
         self.settings = settings
         broker = settings.broker
@@ -39,32 +38,33 @@ public struct Controller: Sendable {
         chance = PRNG(seed: seed)
     }
 
-    /// What lives as long as a leadership.
+    /// The state that exists only while this controller is active.
     struct Active: Sendable {
         let term: Term
         var liveness = BrokerLiveness()
         var timers: Timers
-        /// The last offset accepted; nil if it is committed, or nothing was accepted yet.
+        /// The last accepted offset, or nil if all accepted records are committed.
         var lastPending: Offset?
     }
 
-    /// Whether this controller decides.
+    /// Whether this is the active controller.
     public var isActive: Bool { active != nil }
 
-    /// The image at the high watermark: what may be told to others.
+    /// The image at the high watermark, which is safe to expose to clients.
     public var committedImage: MetadataImage { log.published }
 
-    /// The last offset not yet committed that a decision made now rests on; nil if all is committed.
+    /// The last uncommitted offset on which a new operation would depend, or nil if everything is committed.
     public var lastPendingOffset: Offset? { active?.lastPending }
 
-    /// A decision in the making.
+    /// A new, empty draft based on the latest image.
     var draft: Draft { Draft(from: image, defaults: defaults) }
 }
 
 // MARK: - The committed log
 
 extension Controller {
-    /// Records were committed, whoever wrote them. A batch may also be empty: control records have offsets.
+    /// Replays committed records, whichever controller wrote them. `records` is empty for a batch of control records,
+    /// which only advances the position.
     public mutating func committed(
         _ records: [MetadataRecord], endingAt position: MetadataPosition
     ) throws(ReplayError) {
@@ -80,7 +80,7 @@ extension Controller {
         }
     }
 
-    /// Forgets everything: a snapshot follows.
+    /// Discards all metadata before a snapshot is loaded.
     public mutating func reset() {
         precondition(active == nil, "an active controller is ahead of every snapshot")
         log = MetadataReplay()
@@ -89,20 +89,21 @@ extension Controller {
     }
 }
 
-// MARK: - Leading
+// MARK: - Activation
 
 extension Controller {
-    /// Becomes active: everything before this term is committed and told, nothing of it is written yet.
+    /// Makes this the active controller. All records of earlier terms must have been committed and replayed, and none
+    /// of this term written yet.
     ///
-    /// - Parameter bootstrap: the records that begin a new cluster's log; used if the log is empty.
-    /// - Returns: records to append and accept before anything else is decided, possibly none.
+    /// - Parameter bootstrap: The initial records of a new cluster, used only if the log is empty.
+    /// - Returns: The records, possibly none, that the driver must append and accept before any other operation.
     public mutating func becomeActive(
         term: Term, now: Instant, bootstrap: [MetadataRecord]
     ) -> [MetadataRecord] {
         precondition(active == nil, "a controller becomes active once in a term")
         var records: [MetadataRecord] = []
         if log.isInTransaction {
-            // Whoever led before could not end it.
+            // The previous controller left a metadata transaction open.
             var record = AbortTransactionRecord()
             record.reason = "the controller changed"
             records.append(.abortTransaction(record))
@@ -111,13 +112,13 @@ extension Controller {
         if image.features.isEmpty { records += beginning(with: bootstrap) }
         active = Active(term: term, timers: Timers(settings, now: now))
         for registration in image.allBrokers {
-            // Who was fenced by another controller may have missed it, at any offset up to here.
+            // A broker fenced by an earlier controller, at any offset so far, may not have replayed its fencing yet.
             follow(registration, at: image.position.lastOffset, now: now)
         }
         return records
     }
 
-    /// The records of an empty log: those of the format, and what they ask for.
+    /// Returns the first records of an empty log: the bootstrap records and the configs that their features require.
     private func beginning(with bootstrap: [MetadataRecord]) -> [MetadataRecord] {
         var draft = draft
         for record in bootstrap { draft.append(record) }
@@ -125,8 +126,8 @@ extension Controller {
         return draft.records
     }
 
-    /// Takes in records that were appended to the log and end at `position`. Nothing was decided since they were
-    /// checked.
+    /// Applies records that were appended to the log and end at `position`. No other operation may have been accepted
+    /// since they were checked.
     public mutating func accept(
         _ decision: CheckedRecords, endingAt position: MetadataPosition, now: Instant
     ) {
@@ -139,7 +140,7 @@ extension Controller {
         active?.timers.recordsWritten(at: now, settings)
     }
 
-    /// Stops to lead: what is not committed is forgotten, as the next leader may never have seen it.
+    /// Becomes a standby and discards uncommitted changes, because the next leader may not have them.
     public mutating func resign() {
         guard active != nil else { return }
         active = nil
@@ -148,7 +149,7 @@ extension Controller {
     }
 }
 
-// MARK: - Following what was decided
+// MARK: - Tracking accepted changes
 
 extension Controller {
     private mutating func note(_ change: MetadataChange, at offset: Offset, now: Instant) {
@@ -176,7 +177,7 @@ extension Controller {
             registration, at: offset, session: session, deadline: now + grace)
     }
 
-    /// Silence of that broker that means its end.
+    /// Returns the session timeout that applies to the broker.
     func session(of broker: BrokerRegistration) -> Duration {
         broker.isMartlet ? settings.martletSession : settings.kafkaSession
     }
@@ -184,7 +185,7 @@ extension Controller {
     private mutating func refreshSettings() {
         var own = settings.broker
         let id = Identifier(node: settings.nodeID)
-        // What the table refuses was checked when it was written, or comes from another version: not set.
+        // Ignore invalid values. Configs are validated when written, so these can only come from another version.
         _ = own.replaceDynamic(
             clusterDefault: image.dictionary(of: ConfigResource(.broker, "")),
             own: image.dictionary(of: ConfigResource(.broker, id)))

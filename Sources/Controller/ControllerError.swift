@@ -1,6 +1,6 @@
 public import Model
 
-/// Why the controller refuses: the code a client gets and a sentence for a human.
+/// The failure of a controller operation: a Kafka error code and an optional human-readable message.
 public struct ControllerError: Error, Hashable, Sendable {
     public let code: ErrorCode
     public let message: String?

@@ -1,7 +1,7 @@
 public import InternalRecords
 
-/// What the controller decided: records to append as one batch, and the answer to give once they are
-/// committed. Without records the answer waits for what was decided before, which it was read from.
+/// The result of a controller operation: records to append atomically, and the response to send once they are
+/// committed. If there are no records, the response waits for the commit of the earlier records on which it is based.
 public struct ControllerResult<Response: Sendable>: Sendable {
     public let records: [MetadataRecord]
     public let response: Response

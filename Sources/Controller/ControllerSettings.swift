@@ -1,35 +1,35 @@
 public import Configuration
 public import Model
 
-/// What a controller is told at its start.
+/// The static configuration of a controller.
 public struct ControllerSettings: Sendable {
-    /// This controller.
+    /// This controller's node id.
     public let nodeID: BrokerID
     public let clusterID: String
-    /// Settings of the node's file, for what topics and requests leave open.
+    /// The node's static configs, which supply the defaults for topics and requests.
     public let broker: BrokerSettings
 
-    /// Silence after which a broker that registered the feature `martlet` is fenced.
+    /// The session timeout of a broker that registered the feature `martlet`.
     public var martletSession: Duration = .seconds(2)
-    /// Silence after which any other broker is fenced: Kafka's default, as it heartbeats every 2 s.
+    /// The session timeout of any other broker. This is Kafka's default, as Kafka brokers send a heartbeat every 2 s.
     public var kafkaSession: Duration = .seconds(9)
-    /// From the loss of a heartbeat connection to the heartbeat on a new one (design.md §5).
+    /// The time that a broker has to send a heartbeat on a new connection after losing one (decision 0004).
     public var connectionGrace = connectionGrace
-    /// From the last heartbeat of a broker whose connection did not end in order: by then it knows by itself that
-    /// it is not heard (`leaseMax`).
+    /// The minimum time from the last heartbeat to fencing if the connection was not closed cleanly. By then the
+    /// broker's lease has expired (`leaseMax`).
     public var brokerLease = leaseMax
-    /// From becoming active to the first sign of life of a Martlet broker (design.md §5).
+    /// The time that a Martlet broker has to send its first heartbeat to a newly active controller (decision 0004).
     public var activationGrace = activationGrace
-    /// From becoming active to the first sign of life of the broker beside the controller before, if the
-    /// connection to it broke: what a living process needs to hear of the new one and answer.
+    /// The minimum time after a failover for the broker in the previous controller's process, if the connection to that
+    /// process was lost. A live broker needs this long to discover the new controller and send a heartbeat.
     public var introductionGrace: Duration = .milliseconds(150)
-    /// Lateness of our own timer above which our silence, not the brokers', explains missing heartbeats.
+    /// The timer delay above which the controller attributes missing heartbeats to a pause of its own process.
     public var stallTolerance: Duration = .milliseconds(200)
-    /// How long the log may stay without a new record (KIP-835); nil for ever.
+    /// The idle time after which a no-op record is written (KIP-835), or nil to disable no-op records.
     public var noOpInterval: Duration? = .milliseconds(500)
-    /// How often leaders are brought back to their preferred replicas; nil if never.
+    /// The interval between automatic preferred leader elections, or nil to disable them.
     public var balanceInterval: Duration? = .seconds(300)
-    /// How often leaderless partitions are looked at that allow an unclean leader.
+    /// The interval between unclean election attempts for leaderless partitions that allow them.
     public var uncleanInterval: Duration = .seconds(300)
 
     public init(nodeID: BrokerID, clusterID: String, broker: BrokerSettings) {
@@ -38,18 +38,18 @@ public struct ControllerSettings: Sendable {
         self.broker = broker
     }
 
-    /// What an answered heartbeat is worth to a broker, at most (`LeadershipLease`).
+    /// The maximum lease that a heartbeat response grants to a broker (`LeadershipLease`).
     public static let leaseMax = Duration.milliseconds(700)
-    /// Brokers count on both graces: a lease ends before them.
+    /// The default grace periods. Brokers depend on both values, because a lease must expire before either ends.
     public static let connectionGrace = Duration.milliseconds(300)
     public static let activationGrace = Duration.milliseconds(500)
-    /// Records of one user operation, at most: the controller decides it in one go, some 10 µs a record, and must
-    /// not miss the heartbeats of its brokers meanwhile.
+    /// The maximum number of records per user operation. An operation runs without interruption, at about 10 µs per
+    /// record, and must not delay broker heartbeats for too long.
     public static let recordsMax = 20_000
-    /// Records that one batch of the log holds in any case.
+    /// The number of records that always fits in one log batch.
     public static let batchRecordsMax = 10_000
-    /// Elections of one round of a timer, at most; what is left is done in the next turn.
+    /// The maximum number of elections per run of a timer-driven task. The next run continues with the rest.
     public static let electionsMax = 1_000
-    /// Producer ids in a block.
+    /// The number of producer ids in a block.
     public static let producerIDBlock: Int64 = 1_000
 }

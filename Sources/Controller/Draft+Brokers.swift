@@ -2,9 +2,9 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// What the partitions do when a broker comes, goes or loses a disk (raft.md §9).
+/// The partition changes that follow when a broker joins, leaves or loses a log directory.
 extension Draft {
-    /// Fences a broker: out of every ISR, out of every leadership, then off the list of the living.
+    /// Removes a broker from all ISRs and leaderships, then marks it as fenced.
     mutating func fence(_ broker: BrokerRegistration) {
         leave(broker.id) { $0.isr.contains(broker.id) }
         guard !broker.isFenced else { return }
@@ -15,7 +15,7 @@ extension Draft {
         append(.brokerRegistrationChange(record))
     }
 
-    /// Unfences a broker and lets it lead what has no leader.
+    /// Unfences a broker and runs elections for its leaderless partitions.
     mutating func unfence(_ broker: BrokerRegistration) {
         var record = BrokerRegistrationChangeRecord()
         record.brokerID = broker.id.rawValue
@@ -25,8 +25,8 @@ extension Draft {
         electLeaderless { $0.replicas.contains(broker.id) }
     }
 
-    /// Begins a controlled shutdown: the broker stays unfenced, but leads nothing and is in no ISR that has
-    /// another member.
+    /// Starts a controlled shutdown. The broker stays unfenced, but gives up all leaderships and leaves every ISR that
+    /// has another member.
     mutating func beginShutdown(of broker: BrokerRegistration) {
         if !broker.isInControlledShutdown {
             var record = BrokerRegistrationChangeRecord()
@@ -38,18 +38,17 @@ extension Draft {
         leave(broker.id) { $0.isr.contains(broker.id) }
     }
 
-    /// Takes note that an incarnation ended without finishing: what it acknowledged may be gone, so it is
-    /// out of every ISR and every ELR (KIP-966).
+    /// Handles an unclean shutdown. The broker may have lost acknowledged records, so it is removed from every ISR and
+    /// ELR (KIP-966).
     mutating func stoppedUncleanly(_ broker: BrokerID) {
         leave(broker, isUnclean: true) {
             $0.isr.contains(broker) || $0.eligibleLeaderReplicas.contains(broker)
         }
     }
 
-    /// Replicas in directories that a starting broker no longer has, for a disk was exchanged or taken out, begin
-    /// anew in one that it has. What they held is gone, so first nobody counts on them any more. One that was
-    /// the last in sync stays where it was until others go on without it (`PartitionChange`): an empty log must
-    /// not lead.
+    /// Moves replicas out of directories that a restarted broker no longer has because a disk was replaced or removed.
+    /// Their data is lost, so they first leave the ISR and ELR. The last in-sync replica keeps its old directory until
+    /// the partition continues without it (`PartitionChange`), because an empty log must not become leader.
     mutating func rehome(_ broker: BrokerRegistration) {
         guard image.metadataVersion.hasDirectories else { return }
         leave(broker.id, isUnclean: true) { partition in
@@ -69,9 +68,9 @@ extension Draft {
         }
     }
 
-    /// Takes note that an incarnation was killed and left its directories whole. What waited for the disk is
-    /// there, so the broker counts as fenced; what a topic acknowledges from memory (`flush.before.ack=false`)
-    /// may be gone, and for that its end was unclean.
+    /// Handles a broker that was killed but restarted with intact directories. For topics that fsync before
+    /// acknowledging, no data was lost and the broker is only fenced. For topics with `flush.before.ack=false`, the
+    /// shutdown counts as unclean.
     mutating func killed(_ broker: BrokerRegistration) {
         let id = broker.id
         let before = image
@@ -88,7 +87,7 @@ extension Draft {
         fence(broker)
     }
 
-    /// The broker's directories `lost` went offline: as if it were fenced for what lies there.
+    /// Handles failed log directories. The broker leaves the ISR and leadership of the partitions stored in `lost`.
     mutating func lostDirectories(_ lost: [DirectoryID], of broker: BrokerRegistration) {
         leave(broker.id) { partition in
             guard partition.isr.contains(broker.id) else { return false }
@@ -102,7 +101,7 @@ extension Draft {
         append(.brokerRegistrationChange(record))
     }
 
-    /// Removes a broker for good.
+    /// Permanently removes a broker's registration, after removing it from the ISRs.
     mutating func unregister(_ broker: BrokerRegistration) {
         leave(broker.id) { $0.isr.contains(broker.id) }
         var record = UnregisterBrokerRecord()
@@ -111,7 +110,7 @@ extension Draft {
         append(.unregisterBroker(record))
     }
 
-    /// Takes a broker out of the ISR and the leadership of the partitions that `isConcerned` names.
+    /// Removes a broker from the ISR and leadership of the partitions that match `isConcerned`.
     mutating func leave(
         _ broker: BrokerID, isUnclean: Bool = false, _ isConcerned: (PartitionImage) -> Bool
     ) {
@@ -125,7 +124,7 @@ extension Draft {
         }
     }
 
-    /// Tries to find leaders for leaderless partitions that `isConcerned` names.
+    /// Runs elections for the leaderless partitions that match `isConcerned`.
     mutating func electLeaderless(_ isConcerned: (PartitionImage) -> Bool) {
         let before = image
         before.forEachPartition { topic, key, partition in
@@ -136,8 +135,8 @@ extension Draft {
 }
 
 extension BrokerRegistration {
-    /// Whether the broker no longer has the directory that its replica of `partition` lies in: one that is
-    /// merely offline may come back with it (decision 0023).
+    /// Returns whether the directory of the broker's replica is missing from its registration. An offline directory is
+    /// not missing, because it may return with its data (decision 0023).
     func lacksDirectory(of partition: PartitionImage) -> Bool {
         guard let directory = partition.directory(on: id) else { return false }
         guard directory != .unassigned, directory != .migrating else { return false }

@@ -2,10 +2,10 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// A decision in the making: the records so far, and the image as it will be after them.
+/// The working state of one controller operation: its records so far, and the image that results from them.
 ///
-/// Steps of one decision see the effect of earlier steps, while the controller's own image stays as it is
-/// until the records are accepted.
+/// Each step of the operation sees the effects of earlier steps. The controller's own image is unchanged until the
+/// records are accepted.
 struct Draft {
     private(set) var image: MetadataImage
     private(set) var records: [MetadataRecord] = []
@@ -25,13 +25,13 @@ struct Draft {
         records.append(record)
     }
 
-    /// Takes back everything after the first `count` records, of which `image` was the result.
+    /// Rolls back to the first `count` records. `image` must be the image that resulted from those records.
     mutating func rewind(to image: MetadataImage, _ count: Int) {
         self.image = image
         records.removeSubrange(count...)
     }
 
-    /// What holds for changes of the topic's partitions.
+    /// Returns the feature levels and configs that govern changes to the topic's partitions.
     func rules(for topic: Identifier) -> PartitionRules {
         let own = image.config("min.insync.replicas", of: ConfigResource(.topic, topic))
         return PartitionRules(
@@ -40,15 +40,16 @@ struct Draft {
             minInSync: own.flatMap { Int($0) } ?? defaults.minInSync)
     }
 
-    /// Whether the topic prefers a leader that may lack records to none.
+    /// Returns the topic's effective `unclean.leader.election.enable`.
     func allowsUncleanElection(in topic: Identifier) -> Bool {
         let own = image.config(
             "unclean.leader.election.enable", of: ConfigResource(.topic, topic))
         return own.map { $0 == "true" } ?? defaults.allowsUncleanElection
     }
 
-    /// Whether what `broker` acknowledged of the topic was on its disk: as the topic says, else the broker, whose
-    /// own file comes last. This controller's file has no part in it.
+    /// Returns whether `broker` fsyncs the topic's records before acknowledging them. The topic config takes
+    /// precedence, then the dynamic broker configs, then the broker's static config. This controller's static config is
+    /// not used.
     func acknowledgesFromDisk(_ topic: Identifier, on broker: BrokerRegistration) -> Bool {
         let name = "log.flush.before.ack"
         let told =
@@ -58,19 +59,19 @@ struct Draft {
         return told.map { $0 == "true" } ?? !broker.acknowledgesFromMemory
     }
 
-    /// Whether a broker is up: registered, unfenced, not shutting down.
+    /// Returns whether a broker is registered, unfenced and not in controlled shutdown.
     func isActive(_ broker: BrokerID) -> Bool { image.broker(broker)?.isActive ?? false }
 
-    /// Whether a broker is up and so is the directory of its replica.
+    /// Returns whether a broker is active and the directory of its replica is online.
     func isAcceptable(_ broker: BrokerID, for partition: PartitionImage) -> Bool {
         guard let registration = image.broker(broker), registration.isActive else { return false }
         guard let directory = partition.directory(on: broker) else { return false }
         return registration.hasOnline(directory)
     }
 
-    /// A change to be filled in, with the topic's rules.
+    /// Creates an empty change for the partition, with the topic's rules.
     ///
-    /// - Parameter leaving: a broker that may not lead whatever its registration says.
+    /// - Parameter leaving: A broker that must not become leader, even if it is active.
     func change(
         of partition: PartitionImage, _ key: PartitionKey, in topic: Identifier,
         without leaving: BrokerID? = nil
@@ -85,7 +86,8 @@ struct Draft {
         return change
     }
 
-    /// Where replicas would lie that their brokers' registrations leave homeless: none, as a rule.
+    /// Returns a new directory for each replica whose directory is missing from its broker's registration. The result
+    /// is usually empty.
     private func newHomes(in partition: PartitionImage) -> [BrokerID: DirectoryID] {
         guard image.metadataVersion.hasDirectories else { return [:] }
         var homes: [BrokerID: DirectoryID] = [:]
@@ -101,7 +103,8 @@ struct Draft {
         if let record = change.record() { append(.partitionChange(record)) }
     }
 
-    /// Where a new replica on `broker` will lie: in its only directory, else where the broker then says.
+    /// Returns the directory for a new replica on `broker`: its only directory, or `.unassigned` if the broker must
+    /// choose.
     func defaultDirectory(on broker: BrokerID) -> DirectoryID {
         guard let online = image.broker(broker)?.directories, online.count == 1 else {
             return .unassigned

@@ -1,20 +1,20 @@
 public import Model
 
-/// A wish for another finalized level of a feature (KIP-584, KIP-778).
+/// A request to change the finalized level of a feature (KIP-584, KIP-778).
 public struct FeatureUpdate: Hashable, Sendable {
-    /// What the asker accepts to lose. The raw values are the protocol's.
+    /// The upgrade type. The raw values match the protocol's.
     public enum Kind: Int8, Sendable {
-        /// Up only.
+        /// Allows only an upgrade.
         case upgrade = 1
-        /// Down, if nothing is lost.
+        /// Allows a downgrade that loses no metadata.
         case safeDowngrade = 2
-        /// Down, whatever is lost.
+        /// Allows a downgrade even if it loses metadata.
         case unsafeDowngrade = 3
     }
 
     public let feature: String
     public let level: Int16
-    /// Nil for a kind that this build does not know: refused.
+    /// The upgrade type, or nil if this build does not recognize it. An update with a nil type is rejected.
     public let kind: Kind?
 
     public init(_ feature: String, to level: Int16, _ kind: Kind?) {
@@ -24,12 +24,12 @@ public struct FeatureUpdate: Hashable, Sendable {
     }
 }
 
-/// What the quorum knows and its metadata does not say.
+/// The Raft state that feature updates need and that the metadata image does not contain.
 public struct QuorumMembership: Hashable, Sendable {
     /// The level of `kraft.version`, which the quorum keeps in control records of its own.
     public let kraftVersion: Int16
     public let voters: [BrokerID]
-    /// Why the level cannot be raised by one at the moment; nil if it can.
+    /// The reason why `kraft.version` cannot be raised by one now, or nil if it can.
     public let upgradeRefusal: String?
 
     public init(kraftVersion: Int16, voters: [BrokerID], upgradeRefusal: String? = nil) {

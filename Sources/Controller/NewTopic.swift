@@ -3,16 +3,16 @@ internal import Metadata
 public import Configuration
 public import Model
 
-/// A topic to be made.
+/// A request to create one topic.
 public struct NewTopic: Sendable {
     public var name: Identifier
-    /// -1 for the cluster's default.
+    /// The partition count, or -1 for the cluster default.
     public var partitions: Int32
-    /// -1 for the cluster's default.
+    /// The replication factor, or -1 for the cluster default.
     public var replicationFactor: Int16
-    /// Replicas by partition number, given by hand; then the two numbers above are -1.
+    /// The manual replica assignment. If it is not empty, `partitions` and `replicationFactor` must be -1.
     public var assignments: [(partition: Int32, replicas: [BrokerID])]
-    /// Settings; a nil value means the default.
+    /// The topic config overrides. A nil value is rejected with INVALID_CONFIG.
     public var configs: [(name: String, value: String?)]
 
     public init(
@@ -28,13 +28,13 @@ public struct NewTopic: Sendable {
     }
 }
 
-/// A topic that was made, or would have been.
+/// A topic that was created, or that passed validation in a validate-only request.
 public struct CreatedTopic: Sendable {
-    /// `.zero` if it was only validated.
+    /// The topic id, or `.zero` in a validate-only request.
     public let id: TopicID
     public let partitions: Int32
     public let replicationFactor: Int16
-    /// The settings in force for it, sorted by name (KIP-525).
+    /// The topic's effective configs, sorted by name (KIP-525).
     public let configs: [ResolvedSetting]
 
     public init(
@@ -47,7 +47,7 @@ public struct CreatedTopic: Sendable {
     }
 }
 
-/// What became of one topic of a request.
+/// The result for one topic of a request.
 public struct TopicResult<Value: Sendable>: Sendable {
     public let name: Identifier
     public let outcome: Result<Value, ControllerError>
@@ -57,7 +57,7 @@ public struct TopicResult<Value: Sendable>: Sendable {
         self.outcome = outcome
     }
 
-    /// The same, if success is not known in time: what was refused stays refused with its reason.
+    /// Replaces a success with `error`, for use when the commit is not confirmed in time. An existing error is kept.
     public func overtaken(by error: ControllerError) -> TopicResult {
         guard case .success = outcome else { return self }
         return TopicResult(name: name, outcome: .failure(error))

@@ -1,4 +1,4 @@
-/// How often each key stands in a request: what is named twice is refused, and a request may name a million.
+/// A count of each key in a request. It detects duplicates in linear time, as a request may contain a million keys.
 struct Occurrences<Key: Hashable> {
     private var counts: [Key: Int] = [:]
 

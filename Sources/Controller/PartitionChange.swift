@@ -2,19 +2,19 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// How far an election may go when nobody in the ISR or the ELR can lead.
+/// The strategy for choosing a partition's leader.
 enum ElectionKind: Sendable {
-    /// The preferred replica if it can lead, else as `clean`.
+    /// Elects the preferred replica if it can lead, and otherwise behaves like `clean`.
     case preferred
-    /// From the ISR, else the ELR, else the last known leader.
+    /// Elects from the ISR, then from the ELR, then the last known leader.
     case clean
-    /// As `clean`, and after that any replica that is up: acknowledged records may be lost.
+    /// Behaves like `clean`, then falls back to any active replica. Acknowledged records may be lost.
     case unclean
-    /// The first of the ISR, as the leader that stands down has listed it.
+    /// Elects the first member of the ISR, in the order given by the leader that is stepping down.
     case successor
 }
 
-/// What the cluster's levels and settings say about a change.
+/// The feature levels and configs that govern a partition change.
 struct PartitionRules: Sendable {
     let metadataVersion: MetadataVersion
     let hasEligibleLeaderReplicas: Bool
@@ -22,23 +22,24 @@ struct PartitionRules: Sendable {
     let minInSync: Int
 }
 
-/// One change of a partition: targets are set, `record` says what follows from them (raft.md §9).
+/// A builder for one `PartitionChangeRecord`, like Kafka's `PartitionChangeBuilder`. The caller sets the target state
+/// and then calls `record`.
 ///
-/// The order matters: a reassignment that is complete is finished, then the eligible replicas are worked
-/// out, then a leader is elected among them, and only then is it known what to write.
+/// The order of the steps matters: `record` completes a finished reassignment, computes the ELR, elects a leader, and
+/// only then builds the record.
 struct PartitionChange {
     let key: PartitionKey
     let partition: PartitionImage
     let rules: PartitionRules
-    /// The replicas that may lead: unfenced, not shutting down, their directory online. A list, as a closure
-    /// would hold on to the image it asks and so make every change a copy.
+    /// The replicas that may lead: unfenced, not shutting down, and in an online directory. This is a list because a
+    /// closure would retain the image and cause a copy on every mutation.
     let acceptable: [BrokerID]
-    /// For each replica of `partition` whose broker no longer has its directory: where it would begin anew.
+    /// The replacement directory for each replica whose broker no longer has its directory.
     let newHomes: [BrokerID: DirectoryID]
 
     var election = ElectionKind.clean
     var isr: [BrokerID]
-    /// Replicas whose process stopped without finishing: they may lack what they acknowledged.
+    /// The replicas that shut down uncleanly and may have lost acknowledged records.
     var uncleanlyStopped: [BrokerID] = []
     var recoveryState: LeaderRecoveryState
     var directories: [DirectoryID]
@@ -67,8 +68,8 @@ struct PartitionChange {
         lastKnown = partition.lastKnownELR
     }
 
-    /// Sets the replicas of a reassignment: those to be added and removed are among `all`. Replicas that are new
-    /// lie where `directory` says.
+    /// Sets the replica lists for a reassignment. `all` includes `adding` and `removing`. `directory` supplies the
+    /// directory of each new replica.
     mutating func reassign(
         to all: [BrokerID], adding: [BrokerID], removing: [BrokerID],
         directory: (BrokerID) -> DirectoryID
@@ -81,14 +82,14 @@ struct PartitionChange {
         lastKnown = lastKnown.filter(all.contains)
     }
 
-    /// The change to write; nil if nothing changes.
+    /// Returns the record for this change, or nil if the partition is unchanged.
     consuming func record() -> PartitionChangeRecord? {
         finishReassignment()
         chooseEligible()
         let leader = elect()
         if !rules.hasEligibleLeaderReplicas, isr.isEmpty {
             precondition(leader == nil, "who is elected is in the ISR")
-            // Without eligible replicas the last member stays, so that it can lead again.
+            // With ELR disabled, the last ISR member stays, so that it can be elected when it returns.
             isr = partition.isr
         }
         return write(leader)
@@ -98,7 +99,8 @@ struct PartitionChange {
 // MARK: - Steps
 
 extension PartitionChange {
-    /// A reassignment is done when the ISR holds who is to stay (raft.md §9, Reassignment).
+    /// Completes the reassignment once all added replicas are in the ISR. If the replication factor decreases, all
+    /// target replicas must be in the ISR.
     private mutating func finishReassignment() {
         guard !adding.isEmpty || !removing.isEmpty else { return }
         let target = replicas.filter { !removing.contains($0) }
@@ -116,9 +118,11 @@ extension PartitionChange {
         removing = []
     }
 
-    /// KIP-966: below `min.insync.replicas`, who was in the ISR or eligible and is not unclean stays eligible.
+    /// Computes the ELR (KIP-966). While the ISR is below `min.insync.replicas`, former ISR and ELR members are
+    /// eligible unless they shut down uncleanly.
     ///
-    /// If that was turned off while nobody was in sync, nothing has been committed since: who was eligible still is.
+    /// If ELR was disabled while the ISR was empty, nothing has been committed since, so the eligible replicas are
+    /// kept.
     private mutating func chooseEligible() {
         guard rules.hasEligibleLeaderReplicas ? commitsNothing : partition.isr.isEmpty else {
             eligible = []
@@ -131,15 +135,15 @@ extension PartitionChange {
         }
     }
 
-    /// The ISR is too small for anything more to be committed.
+    /// Whether the ISR is too small for the high watermark to advance.
     private var commitsNothing: Bool { isr.count < min(rules.minInSync, replicas.count) }
 
-    /// The leader from now on. An election outside the ISR makes the chosen one the whole ISR.
+    /// Elects and returns the leader. A leader elected from outside the ISR becomes its only member.
     private mutating func elect() -> BrokerID? {
         if let leader = electInSync() {
             if isr.isEmpty {
                 isr = [leader]
-                // What it commits alone the others will not have, if the minimum has been lowered to one.
+                // If `min.insync.replicas` is now 1, the leader commits alone and the others lose their eligibility.
                 let areOthersComplete = rules.hasEligibleLeaderReplicas && commitsNothing
                 eligible.removeAll { $0 == leader || !areOthersComplete }
             }
@@ -177,7 +181,7 @@ extension PartitionChange {
     }
 }
 
-// MARK: - Writing
+// MARK: - Building the record
 
 extension PartitionChange {
     private mutating func write(_ leader: BrokerID?) -> PartitionChangeRecord? {
@@ -205,7 +209,8 @@ extension PartitionChange {
         return record == untouched ? nil : record
     }
 
-    /// Whom to ask first if the whole cluster comes back: who led when the ISR ran empty.
+    /// Remembers the leader at the time the ISR became empty. It is the fallback candidate if the whole cluster
+    /// restarts.
     private mutating func keepLastKnownLeader(_ leader: BrokerID?) {
         if leader != nil {
             lastKnown = []
@@ -214,8 +219,8 @@ extension PartitionChange {
         }
     }
 
-    /// A replica whose directory is gone stays where it was while it may still be made leader: an empty log must not
-    /// lead. With the change that makes others go on without it, it begins anew.
+    /// Moves a replica whose directory is missing to a new one when this change removes it from the ISR, ELR and last
+    /// known leader. Until then it keeps the missing directory, which prevents an empty log from becoming leader.
     private mutating func moveReleased() {
         guard !newHomes.isEmpty else { return }
         func isKept(_ broker: BrokerID) -> Bool {
@@ -227,7 +232,8 @@ extension PartitionChange {
         }
     }
 
-    /// Followers truncate by epoch: a replica that leaves the list must not go on fetching under the old one.
+    /// Whether the leader epoch must increase without a leader change. Followers truncate by epoch, so a removed
+    /// replica must not keep fetching with the old one.
     private var raisesLeaderEpoch: Bool {
         if !partition.replicas.allSatisfy(replicas.contains) { return true }
         guard rules.metadataVersion.raisesLeaderEpochOnShrink else { return false }

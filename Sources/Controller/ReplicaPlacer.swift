@@ -1,19 +1,20 @@
 internal import Metadata
 internal import Model
 
-/// Spreads replicas over racks first and brokers second (raft.md §9, Placement).
+/// A rack-aware replica placer, like Kafka's `StripedReplicaPlacer`. It spreads replicas over racks first and over
+/// brokers second.
 ///
-/// Racks are walked in the order of their names from a random start that moves by one per partition; in a
-/// rack unfenced brokers take turns from a random start, fenced ones come only when those run out. The first
-/// replica is never a fenced broker, and a broker holds one replica of a partition. Each time all racks and
-/// brokers have led once, the followers' turns shift, so that a broker's leaderships fall to different ones.
+/// Racks are visited in name order, from a random start that advances by one per partition. Within a rack, unfenced
+/// brokers are used round-robin from a random start, and fenced brokers only when those run out. The first replica is
+/// never on a fenced broker, and a broker holds at most one replica of a partition. After every broker has led once,
+/// the follower rotation shifts, so that a failed broker's leaderships move to different brokers.
 struct ReplicaPlacer {
     private struct Rack {
         var unfenced: [BrokerID] = []
         var fenced: [BrokerID] = []
-        /// Whose turn it is to lead.
+        /// The round-robin position for leaders.
         var leading = 0
-        /// Whose turn it is to follow; in a lone rack counted among those behind the leader.
+        /// The round-robin position for followers. With a single rack, it is relative to the leader.
         var following = 0
     }
 
@@ -24,13 +25,13 @@ struct ReplicaPlacer {
     private let usable: Int
     private let unfencedCount: Int
 
-    /// - Parameter brokers: all registered ones; those shutting down or with all directories cordoned are not
-    ///   used.
+    /// - Parameter brokers: All registered brokers. Those in controlled shutdown or with all directories cordoned are
+    ///   skipped.
     init(_ brokers: [BrokerRegistration], chance: inout PRNG) {
         let used = brokers.filter { !$0.isInControlledShutdown && !Self.isCordoned($0) }
         usable = used.count
         unfencedCount = used.filter { !$0.isFenced }.count
-        // Brokers without a rack share one.
+        // Brokers without a rack are treated as one rack.
         let names = used.map { $0.rack ?? "" }.sorted()
         for (index, name) in names.enumerated() where index == 0 || names[index - 1] != name {
             var rack = Rack()
@@ -50,7 +51,7 @@ struct ReplicaPlacer {
         return broker.directories.allSatisfy(cordoned.contains)
     }
 
-    /// Why no partition can have so many replicas; nil if it can.
+    /// Returns the reason why the replication factor cannot be met, or nil if it can.
     func fault(replicationFactor: Int) -> String? {
         if usable < replicationFactor {
             return
@@ -61,7 +62,7 @@ struct ReplicaPlacer {
         return nil
     }
 
-    /// The replicas of the next partition, the preferred leader first.
+    /// Returns the replicas of the next partition, with the preferred leader first.
     mutating func place(replicationFactor: Int) -> [BrokerID] {
         precondition(fault(replicationFactor: replicationFactor) == nil, "there are enough brokers")
         precondition(replicationFactor > 0, "a partition has a replica")
@@ -94,7 +95,7 @@ struct ReplicaPlacer {
         for step in 0..<count {
             let broker: BrokerID
             if racks.count == 1 {
-                // The others stand in a ring behind the leader, whose turn is over already.
+                // Rotate through the brokers after the leader. `leading` has already advanced past it.
                 guard count > 1 else { break }
                 let place = (rack.following + step) % (count - 1)
                 broker = rack.unfenced[(rack.leading + place) % count]

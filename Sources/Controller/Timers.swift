@@ -1,14 +1,14 @@
 internal import Model
 
-/// When an active controller does something nobody asked for.
+/// The deadlines of the active controller's periodic tasks.
 struct Timers: Sendable {
-    /// A no-op record is due; nil if they are off.
+    /// When the next no-op record is due, or nil if they are disabled.
     var noOp: Instant?
-    /// Leaders are brought back to their preferred replicas; nil if that is off.
+    /// When the next preferred leader election is due, or nil if automatic rebalancing is disabled.
     var balance: Instant?
-    /// Leaderless partitions that allow an unclean leader get one.
+    /// When the next unclean election attempt for leaderless partitions is due.
     var unclean: Instant
-    /// Delegation tokens are looked for that have expired; nil if there are none.
+    /// When the next scan for expired delegation tokens is due, or nil if tokens are disabled.
     var tokens: Instant?
 
     init(_ settings: ControllerSettings, now: Instant) {
@@ -18,11 +18,11 @@ struct Timers: Sendable {
         tokens = settings.hasTokens ? now + settings.tokenCheckInterval : nil
     }
 
-    /// A record was written, which shows the log's lag as well as a no-op does.
+    /// Postpones the no-op record, because any other record serves equally well to measure metadata lag.
     mutating func recordsWritten(at now: Instant, _ settings: ControllerSettings) {
         noOp = settings.noOpInterval.map { now + $0 }
     }
 
-    /// The earliest of all.
+    /// The earliest deadline.
     var next: Instant { [noOp, balance, unclean, tokens].compactMap { $0 }.min() ?? unclean }
 }

@@ -1,7 +1,6 @@
 internal import Configuration
 
-/// What the controller must know of topics that do not say it themselves. Kept beside the settings, as every
-/// election asks.
+/// The defaults for the topic configs that affect elections. They are cached because every election reads them.
 struct TopicDefaults: Sendable {
     let minInSync: Int
     let allowsUncleanElection: Bool

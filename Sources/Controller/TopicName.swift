@@ -1,11 +1,11 @@
 public import Model
 
-/// What a topic may be called.
+/// The validation rules for topic names.
 public enum TopicName {
-    /// Longest name, in characters: with a partition's number and a suffix it is a directory's name.
+    /// The maximum name length in characters. The name, a partition number and a suffix must fit in a directory name.
     public static let lengthMax = 249
 
-    /// Why a name is refused; nil for a good one.
+    /// Returns the reason why the name is invalid, or nil if it is valid.
     public static func fault(in name: Identifier) -> String? {
         if name.isEmpty { return "Topic name is invalid: the empty string is not allowed" }
         if name == "." || name == ".." { return "Topic name is invalid: '\(name)' is not allowed" }
@@ -31,12 +31,12 @@ public enum TopicName {
         }
     }
 
-    /// Whether metrics could not tell a name from others: they write `.` as `_`.
+    /// Returns whether the name could collide with another in metric names, where `.` is written as `_`.
     static func mayCollide(_ name: Identifier) -> Bool {
         name.utf8.contains { $0 == UInt8(ascii: ".") || $0 == UInt8(ascii: "_") }
     }
 
-    /// The name in which colliding names are equal.
+    /// Returns the name with `.` replaced by `_`, so that colliding names compare equal.
     static func normalized(_ name: Identifier) -> [UInt8] {
         name.utf8.map { $0 == UInt8(ascii: ".") ? UInt8(ascii: "_") : $0 }
     }

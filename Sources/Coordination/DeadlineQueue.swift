@@ -1,14 +1,14 @@
 public import Model
 
-/// Deadlines of a mind: it owns no timer, but says when it wants to be called.
+/// A min-heap of deadlines for a state machine, which has no timers of its own and tells its driver when to call it.
 ///
-/// Entries are never taken back. Whoever moves a deadline notes the new one beside the thing itself; an old
-/// entry that comes up finds that it no longer holds, and asks for the new time. So a heartbeat costs a store,
-/// not a search, and the queue has about one entry for each thing that waits.
+/// Entries are never cancelled. To extend a deadline, the owner stores the new time with the subject. When the old
+/// entry fires, the owner sees that it is outdated and adds one for the new time. A heartbeat therefore costs one store
+/// instead of a heap search, and the queue holds about one entry per subject.
 public struct DeadlineQueue<Subject: Sendable>: Sendable {
     private struct Entry: Sendable {
         let due: Instant
-        /// Keeps entries of the same moment in the order in which they came.
+        /// The insertion sequence number, which orders entries that have the same due time.
         let number: UInt64
         let subject: Subject
 
@@ -20,20 +20,20 @@ public struct DeadlineQueue<Subject: Sendable>: Sendable {
 
     public init() {}
 
-    /// Entries, those included that no longer hold.
+    /// The number of entries, including outdated ones.
     public var count: Int { heap.count }
 
-    /// When the mind wants to be called.
+    /// The earliest due time, or nil if the queue is empty.
     public var next: Instant? { heap.first?.due }
 
-    /// Asks to be called about `subject` at `due`.
+    /// Adds a deadline for `subject` at `due`.
     public mutating func add(_ subject: Subject, at due: Instant) {
         heap.append(Entry(due: due, number: nextNumber, subject: subject))
         nextNumber += 1
         rise(heap.count - 1)
     }
 
-    /// Takes out the first subject that is due, if there is one.
+    /// Removes and returns the earliest subject that is due at `now`, or nil if none is due.
     public mutating func pop(at now: Instant) -> Subject? {
         guard let first = heap.first, first.due <= now else { return nil }
         let last = heap.removeLast()

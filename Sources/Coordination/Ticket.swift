@@ -1,4 +1,4 @@
-/// The name of a request that waits for its answer. Whoever began it gives it, and gets it back with the answer.
+/// The identifier of a request that awaits its response. The caller chooses it and gets it back with the response.
 public struct Ticket: Hashable, Comparable, Sendable {
     public let rawValue: UInt64
     public init(_ rawValue: UInt64) { self.rawValue = rawValue }

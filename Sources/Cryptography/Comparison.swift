@@ -2,10 +2,11 @@ public import Bytes
 internal import COpenSSL
 
 extension SharedBytes {
-    /// Whether both are the same, in a time that tells nothing of where they differ. That their lengths differ it does.
+    /// Compares two byte sequences in constant time. The timing reveals a difference in length, but not where the
+    /// contents differ.
     public func isSame(as other: SharedBytes) -> Bool {
         guard count == other.count else { return false }
-        // SAFETY: both runs have `count` bytes for the length of the call.
+        // SAFETY: both buffers hold `count` bytes for the duration of the call.
         return unsafe withUnsafeBytes { own in
             unsafe other.withUnsafeBytes { theirs in
                 unsafe CRYPTO_memcmp(own.baseAddress, theirs.baseAddress, own.count) == 0

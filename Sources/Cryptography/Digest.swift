@@ -1,15 +1,16 @@
 internal import Bytes
 internal import COpenSSL
 
-/// The library refused: it has no memory, or its policy forbids what was asked of it (as FIPS does with short keys).
+/// A failed OpenSSL operation. OpenSSL ran out of memory, or its policy forbids the operation (as FIPS does for short
+/// keys).
 public struct CryptographyError: Error, CustomStringConvertible {
-    /// The operation, as its standard calls it.
+    /// The standard name of the operation.
     public let operation: String
 
     public var description: String { "OpenSSL refused \(operation)" }
 }
 
-/// A hash function of the SHA-2 family (FIPS 180-4) and what is made of it.
+/// A SHA-2 hash function (FIPS 180-4), with the HMAC and PBKDF2 constructions based on it.
 enum Digest {
     case sha256
     case sha512
@@ -38,7 +39,7 @@ enum Digest {
         }
     }
 
-    /// RFC 2104.
+    /// Computes the HMAC of `text` (RFC 2104).
     func hmac(_ text: SharedBytes, key: SharedBytes) throws(CryptographyError) -> SharedBytes {
         try unsafe output("HMAC") { code in
             // SAFETY: as in `hash`, with two inputs.
@@ -52,7 +53,7 @@ enum Digest {
         }
     }
 
-    /// PBKDF2 of RFC 8018 with HMAC, and a key as long as the hash.
+    /// Derives a key as long as the hash, using PBKDF2 with HMAC (RFC 8018).
     func key(
         ofPassword password: SharedBytes, salt: SharedBytes, iterations: Int32
     ) throws(CryptographyError) -> SharedBytes {
@@ -69,7 +70,7 @@ enum Digest {
         }
     }
 
-    /// As many bytes as a hash has, filled in by `body`, which says whether it did.
+    /// Allocates a hash-sized buffer for `body` to fill. Throws if `body` returns false.
     private func output(
         _ operation: String, _ body: (UnsafeMutablePointer<UInt8>?) -> Bool
     ) throws(CryptographyError) -> SharedBytes {

@@ -1,11 +1,11 @@
 public import Bytes
 public import Model
 
-/// What a server keeps of a password (RFC 5802 §3).
+/// The two SCRAM keys that a server stores in place of a password (RFC 5802 §3).
 public struct ScramKeys: Sendable {
-    /// Tells whether a client knows the password.
+    /// The key that verifies the client's proof.
     public let storedKey: SharedBytes
-    /// Shows a client that the server does.
+    /// The key with which the server authenticates itself to the client.
     public let serverKey: SharedBytes
 
     public init(storedKey: SharedBytes, serverKey: SharedBytes) {
@@ -22,9 +22,10 @@ extension ScramMechanism {
         }
     }
 
-    /// The password as clients send it to be kept: hashed `iterations` times with the salt. Takes milliseconds.
+    /// Computes SCRAM's SaltedPassword, which clients send when they set a credential. It hashes the password and salt
+    /// `iterations` times and takes milliseconds.
     ///
-    /// The password's UTF-8 is taken as it is, as Kafka does, without SASLprep.
+    /// As in Kafka, the password's UTF-8 bytes are used without SASLprep normalization.
     public func saltedPassword(
         _ password: String, salt: SharedBytes, iterations: Int32
     ) throws(CryptographyError) -> SharedBytes {

@@ -1,10 +1,10 @@
 public import Bytes
 public import Model
 
-/// How client and server of SCRAM show each other that they know the password (RFC 5802 §3). Both go by the same text,
-/// which holds all that was said before.
+/// SCRAM's mutual authentication (RFC 5802 §3). Client and server both sign the AuthMessage (`text`), which consists of
+/// the preceding messages of the exchange.
 extension ScramMechanism {
-    /// What a client shows, who knows the salted password.
+    /// Computes the ClientProof from the salted password.
     public func proof(
         ofSaltedPassword saltedPassword: SharedBytes, over text: SharedBytes
     ) throws(CryptographyError) -> SharedBytes {
@@ -13,7 +13,7 @@ extension ScramMechanism {
         return clientKey.combined(with: signature)
     }
 
-    /// Whether `proof` is that of a client who knows the password behind the stored key.
+    /// Returns whether `proof` shows that the client knows the password from which `storedKey` was derived.
     public func accepts(
         _ proof: SharedBytes, over text: SharedBytes, storedKey: SharedBytes
     ) throws(CryptographyError) -> Bool {
@@ -22,7 +22,7 @@ extension ScramMechanism {
         return try digest.hash(proof.combined(with: signature)).isSame(as: storedKey)
     }
 
-    /// What a server shows, who has the credential.
+    /// Computes the ServerSignature, which proves that the server has the credential.
     public func signature(
         over text: SharedBytes, serverKey: SharedBytes
     ) throws(CryptographyError) -> SharedBytes {
@@ -31,7 +31,7 @@ extension ScramMechanism {
 }
 
 extension SharedBytes {
-    /// Byte by byte the exclusive or of two runs of one length.
+    /// Returns the bytewise XOR of two sequences of equal length.
     fileprivate func combined(with other: SharedBytes) -> SharedBytes {
         precondition(count == other.count, "hashes of one function have one length")
         return SharedBytes((0..<count).map { self[$0] ^ other[$0] })

@@ -1,22 +1,22 @@
 public import Bytes
 public import Model
 
-/// The key that signs delegation tokens, as `delegation.token.secret.key` says it (KIP-48).
+/// The key that signs delegation tokens, configured as `delegation.token.secret.key` (KIP-48).
 ///
-/// A token's id is signed, and who can show the signature has the token. The signature is not kept anywhere:
-/// whoever has the key makes it anew.
+/// The HMAC of a token's id serves as the token's password. It is never stored, because any node with the key can
+/// recompute it.
 public struct TokenSecret: Sendable {
     private let key: SharedBytes
 
     public init(_ text: String) { key = SharedBytes(utf8: text) }
 
-    /// The signature of a token, which is 64 bytes long.
+    /// Returns the token's 64-byte HMAC.
     public func signature(ofToken id: String) throws(CryptographyError) -> SharedBytes {
         try Digest.sha512.hmac(SharedBytes(utf8: id), key: key)
     }
 
-    /// What a server compares a SCRAM login with in which the token's id is the user's name, and its signature in
-    /// base64 the password. Takes milliseconds.
+    /// Derives the SCRAM keys for authenticating with a token. The user name is the token id, and the password is its
+    /// base64-encoded HMAC. The derivation takes milliseconds.
     public func keys(
         ofToken id: String, _ mechanism: ScramMechanism
     ) throws(CryptographyError) -> ScramKeys {
@@ -26,9 +26,9 @@ public struct TokenSecret: Sendable {
         return try mechanism.keys(ofSaltedPassword: salted)
     }
 
-    /// The fewest that clients take: nobody guesses a signature, however fast.
+    /// The lowest iteration count that clients accept. More would add nothing, because an HMAC cannot be guessed.
     public static let iterations = ScramMechanism.iterations.lowerBound
 
-    /// Each token has its own, which is the same on every broker.
+    /// Returns the token's SCRAM salt, which is unique per token and the same on every broker.
     public static func salt(ofToken id: String) -> SharedBytes { SharedBytes(utf8: id) }
 }

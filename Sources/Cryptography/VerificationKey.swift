@@ -1,12 +1,12 @@
 public import Bytes
 internal import COpenSSL
 
-/// A public key that tells who has signed a text, by RS256 or ES256 of RFC 7518.
+/// A public key that verifies RS256 or ES256 signatures (RFC 7518).
 @safe public final class VerificationKey: @unchecked Sendable {
-    // SAFETY: the key is not changed once it is made, and OpenSSL lets threads share such a key.
+    // SAFETY: the key is immutable after creation, and OpenSSL allows threads to share an immutable key.
     private let key: OpaquePointer
 
-    /// How a text is signed.
+    /// A JWS signature algorithm.
     public enum Algorithm: String, Sendable {
         case rs256 = "RS256"
         case es256 = "ES256"
@@ -14,10 +14,10 @@ internal import COpenSSL
 
     public let algorithm: Algorithm
 
-    /// Bytes of an RSA modulus: shorter ones are broken, longer ones would only take time.
+    /// The accepted RSA modulus sizes in bytes. Shorter keys are insecure, and longer ones only waste CPU time.
     static let modulusCount = 256...1024
 
-    /// An RSA key; nil if it is none that may be used.
+    /// Creates an RSA key. Returns nil if the key is invalid or its size is not accepted.
     public init?(modulus: SharedBytes, exponent: SharedBytes) {
         guard Self.modulusCount.contains(modulus.count), (1...8).contains(exponent.count),
             let key = unsafe Self.key(DER.rsaKey(modulus: modulus, exponent: exponent))
@@ -26,7 +26,7 @@ internal import COpenSSL
         algorithm = .rs256
     }
 
-    /// A point of the curve P-256; nil if it does not lie there.
+    /// Creates a P-256 key. Returns nil if the point is not on the curve.
     public init?(x: SharedBytes, y: SharedBytes) {
         guard x.count == 32, y.count == 32, let key = unsafe Self.key(DER.p256Key(x: x, y: y))
         else { return nil }
@@ -37,14 +37,14 @@ internal import COpenSSL
     deinit { unsafe EVP_PKEY_free(key) }
 
     private static func key(_ der: SharedBytes) -> OpaquePointer? {
-        // SAFETY: the function reads `der.count` bytes at most, and moves its own copy of the pointer.
+        // SAFETY: the function reads at most `der.count` bytes and advances only the local copy of the pointer.
         unsafe der.withUnsafeBytes { bytes in
             var position = unsafe bytes.bindMemory(to: UInt8.self).baseAddress
             return unsafe d2i_PUBKEY(nil, &position, bytes.count)
         }
     }
 
-    /// Whether the owner of the key has signed `text`.
+    /// Returns whether `signature` is a valid signature of `text` for this key.
     public func hasSigned(_ text: SharedBytes, _ signature: SharedBytes) -> Bool {
         let encoded: SharedBytes
         switch algorithm {
@@ -60,7 +60,7 @@ internal import COpenSSL
         guard unsafe EVP_DigestVerifyInit(context, nil, EVP_sha256(), nil, key) == 1 else {
             return false
         }
-        // SAFETY: both inputs have the count that is handed over with them, for the length of the call.
+        // SAFETY: both buffers are valid for the counts passed with them, for the duration of the call.
         return unsafe encoded.withUnsafeBytes { signature in
             unsafe text.withUnsafeBytes { text in
                 unsafe EVP_DigestVerify(
@@ -71,19 +71,19 @@ internal import COpenSSL
     }
 }
 
-/// As much of ASN.1's distinguished encoding (X.690) as hands numbers to OpenSSL.
+/// A minimal ASN.1 DER encoder (X.690) for passing keys and signatures to OpenSSL.
 private enum DER {
     static func sequence(_ parts: [SharedBytes]) -> SharedBytes { item(0x30, parts) }
 
-    /// A number without a sign.
+    /// Encodes an unsigned big-endian integer.
     static func integer(_ magnitude: SharedBytes) -> SharedBytes {
         var digits = Array(magnitude.array.drop { $0 == 0 })
-        // The first bit would be a sign.
+        // Prepend a zero byte if the high bit would be read as a sign.
         if digits.first.map({ $0 >= 0x80 }) ?? true { digits.insert(0, at: 0) }
         return item(0x02, [SharedBytes(digits)])
     }
 
-    /// A key as certificates hold it (RFC 5280 §4.1.2.7).
+    /// Encodes an RSA key as a SubjectPublicKeyInfo (RFC 5280 §4.1.2.7).
     static func rsaKey(modulus: SharedBytes, exponent: SharedBytes) -> SharedBytes {
         // rsaEncryption, 1.2.840.113549.1.1.1, without parameters.
         let algorithm: SharedBytes = [

@@ -3,60 +3,61 @@ public import Coordination
 public import InternalRecords
 public import Model
 
-/// What the coordinator's household is to do, in this order.
+/// An action that the group coordinator's state machine asks its driver to perform. Effects are performed in order.
 public enum GroupEffect: Equatable, Sendable {
-    /// Answer a request.
+    /// Sends the response to a request.
     case reply(Ticket, GroupReply)
-    /// Append `records`, as a part of the transaction of a producer if there is one, tell the shard by `appended`
-    /// in the same turn, and follow `then` once they are committed.
+    /// Appends the records to the log, inside the producer's transaction if `by` is set. The driver must call
+    /// `GroupShard.appended` before it handles another event, and pass `then` to `committed` once the records commit.
     case write([GroupRecord], by: OffsetProducer?, then: GroupWrite)
-    /// Match the group's `patterns` with the names of all topics, away from the loop, and tell `resolved`.
+    /// Matches the group's `patterns` against all topic names, off the event loop. The driver reports the result to
+    /// `GroupShard.resolved`.
     case resolve(group: Identifier)
-    /// Make the group's target away from the loop: `beginTarget`, at the end of the turn, tells how, and
-    /// `targetMade` takes it.
+    /// Computes the group's target assignment off the event loop. After performing the other effects of this event, the
+    /// driver gets the task from `GroupShard.beginTarget` and passes its result to `targetMade`.
     case makeTarget(group: Identifier)
-    /// Have share coordinators do something, and tell `statesChanged`.
+    /// Sends the task to the share coordinators. The driver reports the result to `GroupShard.statesChanged`.
     case changeStates(ShareStateTask)
-    /// Tell of a rebalance that has ended.
+    /// Reports a completed rebalance.
     case rebalanced(group: Identifier, Rebalance)
 }
 
-/// What follows a write that is committed.
+/// The action to take once a write has been committed.
 public enum GroupWrite: Equatable, Sendable {
     case nothing
-    /// Answer a request; if the write fails the request is told the error instead.
+    /// Sends a response. If the write fails, the response carries the error instead.
     case reply(Ticket, GroupReply)
-    /// Answer several requests likewise.
+    /// Sends several responses. If the write fails, each carries the error instead.
     case replies([GroupAnswer])
-    /// The leader's assignment of a classic group is stored: hand it out.
+    /// Sends the SyncGroup responses of a classic group, now that the leader's assignment is stored.
     case assignment(group: Identifier, generation: Int32)
-    /// A consumer group has become a classic one, whose members are to meet.
+    /// Starts the sessions of a consumer group that was downgraded to a classic group, and triggers a rebalance.
     case downgraded(group: Identifier)
-    /// It is known what share coordinators are to do: have them do it.
+    /// Sends the task to the share coordinators, now that the intended change is recorded in the log.
     case shareStates(ShareStateTask)
 }
 
-/// What a request is answered.
+/// A response paired with the ticket of its request.
 public struct GroupAnswer: Equatable, Sendable {
     public let ticket: Ticket
     public let reply: GroupReply
 }
 
-/// An answer, in the mind's words; the handler of the API puts it into the wire's.
+/// A response of the group coordinator, independent of the wire format. The API handler encodes it.
 public enum GroupReply: Equatable, Sendable {
-    /// The whole request failed; or, where there is nothing more to say, went well.
+    /// A top-level error code and optional message. `.none` means success for requests that have no other result.
     case error(ErrorCode, String? = nil)
     case joined(JoinReply)
     case synced(SyncReply)
-    /// One code for each member that was to leave, in the request's order.
+    /// One error code for each member in the LeaveGroup request, in request order.
     case left([ErrorCode])
-    /// One code for each offset, in the request's order.
+    /// One error code for each partition (or topic) in an offset request, in request order.
     case offsets([ErrorCode])
     case heartbeat(ConsumerHeartbeatReply)
     case streams(StreamsHeartbeatReply)
 }
 
-/// What a member learns that has joined, or may not.
+/// A JoinGroup response.
 public struct JoinReply: Equatable, Sendable {
     public var error = ErrorCode.none
     public var generation: Int32 = -1
@@ -65,7 +66,7 @@ public struct JoinReply: Equatable, Sendable {
     public var leader: Identifier = ""
     public var skipsAssignment = false
     public var memberID: Identifier = ""
-    /// For the leader only.
+    /// The members and their subscription metadata. Only the group leader receives them.
     public var members: [Member] = []
 
     public struct Member: Equatable, Sendable {
@@ -90,7 +91,7 @@ public struct JoinReply: Equatable, Sendable {
     }
 }
 
-/// What a member is to consume.
+/// A SyncGroup response, which carries the member's assignment.
 public struct SyncReply: Equatable, Sendable {
     public var error = ErrorCode.none
     public var protocolType: Identifier?

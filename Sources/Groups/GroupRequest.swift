@@ -1,7 +1,7 @@
 public import Bytes
 public import Model
 
-/// One protocol that a classic member speaks, with what it wants to tell the leader in it.
+/// A protocol (for consumers, an assignor) that a classic member supports, with its metadata for the group leader.
 public struct ClassicProtocol: Equatable, Sendable {
     public let name: Identifier
     public let metadata: SharedBytes
@@ -12,7 +12,7 @@ public struct ClassicProtocol: Equatable, Sendable {
     }
 }
 
-/// Who sends a request, for people to read.
+/// The client ID and host of a request's sender, as shown in group descriptions.
 public struct GroupClient: Equatable, Sendable {
     public let id: Identifier
     public let host: Identifier
@@ -23,10 +23,10 @@ public struct GroupClient: Equatable, Sendable {
     }
 }
 
-/// A wish to be a member of a classic group.
+/// A JoinGroup request of the classic protocol.
 public struct JoinRequest: Equatable, Sendable {
     public let groupID: Identifier
-    /// Empty for a member that does not have one yet.
+    /// Empty if the member has not been assigned an ID yet.
     public var memberID: Identifier = ""
     public var instanceID: Identifier?
     public var client = GroupClient(id: "", host: "")
@@ -35,15 +35,15 @@ public struct JoinRequest: Equatable, Sendable {
     public var protocolType: Identifier = ""
     public var protocols: [ClassicProtocol] = []
     public var reason: String?
-    /// The client can be sent away with an id first (KIP-394).
+    /// True if the client handles MEMBER_ID_REQUIRED by rejoining with the assigned ID (KIP-394).
     public var takesMemberID = false
-    /// A leader may be told that it has nothing to assign (KIP-814).
+    /// True if the client, as group leader, supports being told to skip the assignment (KIP-814).
     public var skipsAssignment = false
 
     public init(_ groupID: Identifier) { self.groupID = groupID }
 }
 
-/// A member's question for its assignment, and the leader's answer for all.
+/// A SyncGroup request. Every member sends one to get its assignment; the leader's carries all assignments.
 public struct SyncRequest: Equatable, Sendable {
     public let groupID: Identifier
     public var member = MemberClaim("")
@@ -60,11 +60,11 @@ public struct SyncRequest: Equatable, Sendable {
     }
 }
 
-/// Who a request says that it comes from, to be checked against the group.
+/// The member identity that a request carries. The coordinator validates it against the group.
 public struct MemberClaim: Equatable, Sendable {
     public let memberID: Identifier
     public let instanceID: Identifier?
-    /// The generation of a classic member, the epoch of a consumer.
+    /// The generation for a classic member; otherwise the member epoch.
     public let generation: Int32
 
     public init(_ memberID: Identifier, instanceID: Identifier? = nil, generation: Int32 = -1) {
@@ -73,11 +73,11 @@ public struct MemberClaim: Equatable, Sendable {
         self.generation = generation
     }
 
-    /// It does not say that it is a member: an admin client, or a consumer that assigns itself.
+    /// True if the request carries no membership, as from an admin client or a manually assigned consumer.
     var isNobody: Bool { generation < 0 && memberID.isEmpty && instanceID == nil }
 }
 
-/// A member that is to leave.
+/// One member entry of a LeaveGroup request.
 public struct LeaveRequest: Equatable, Sendable {
     public let memberID: Identifier
     public let instanceID: Identifier?

@@ -1,7 +1,7 @@
 public import Configuration
 public import Model
 
-/// The settings of a broker that its group coordinators go by.
+/// The broker configuration that the group coordinator uses. Kafka's equivalent is `GroupCoordinatorConfig`.
 public struct GroupSettings: Equatable, Sendable {
     public var sessionMin = Duration.seconds(6)
     public var sessionMax = Duration.seconds(1800)
@@ -16,7 +16,7 @@ public struct GroupSettings: Equatable, Sendable {
 
     public init() {}
 
-    /// What `settings` say now.
+    /// Reads the current values from the broker's configuration.
     public init(_ settings: BrokerSettings) {
         sessionMin = settings.duration("group.min.session.timeout.ms")
         sessionMax = settings.duration("group.max.session.timeout.ms")
@@ -31,7 +31,8 @@ public struct GroupSettings: Equatable, Sendable {
     }
 }
 
-/// Whether a group changes between the protocols while it has members (`group.consumer.migration.policy`).
+/// The directions in which a non-empty group may migrate between the classic and consumer protocols
+/// (`group.consumer.migration.policy`).
 public enum MigrationPolicy: String, Sendable {
     case bidirectional
     case upgrade
@@ -42,22 +43,22 @@ public enum MigrationPolicy: String, Sendable {
     var allowsDowngrade: Bool { self == .bidirectional || self == .downgrade }
 }
 
-/// What holds for groups of the consumer protocol (KIP-848).
+/// The configuration for groups that use the consumer protocol (KIP-848).
 public struct ConsumerGroupSettings: Equatable, Sendable, TimeSettings {
     static let kind = "consumer"
 
     public var session = Duration.seconds(45)
     public var heartbeat = Duration.seconds(5)
-    /// Between two targets of a group (KIP-1263).
+    /// The minimum time between two target assignments of a group (KIP-1263).
     public var assignmentInterval = Duration.seconds(1)
-    /// Whether large targets are made away from the loop (KIP-1263).
+    /// Whether large target assignments are computed off the event loop (KIP-1263).
     public var offloads = true
-    /// Members times partitions from which a target is large.
+    /// The size (members times partitions) at or above which an assignment is computed off the event loop.
     public var offloadMin = 10_000
     public var sessionBounds = Duration.zero...Duration.hours(24)
     public var heartbeatBounds = Duration.zero...Duration.hours(24)
     public var assignmentBounds = Duration.zero...Duration.hours(24)
-    /// Patterns are matched anew so often, whatever happens.
+    /// The interval at which regex subscriptions are resolved again even if no topic has changed.
     public var patternInterval = Duration.minutes(10)
     public var sizeMax = Int(Int32.max)
     public var assignors = ["uniform", "range"]
@@ -79,19 +80,19 @@ public struct ConsumerGroupSettings: Equatable, Sendable, TimeSettings {
     }
 }
 
-/// What holds for share groups (KIP-932).
+/// The configuration for share groups (KIP-932).
 public struct ShareGroupSettings: Equatable, Sendable, TimeSettings {
     static let kind = "share"
 
     public var session = Duration.seconds(45)
     public var heartbeat = Duration.seconds(5)
-    /// Between two targets of a group (KIP-1263).
+    /// The minimum time between two target assignments of a group (KIP-1263).
     public var assignmentInterval = Duration.seconds(1)
     public var sessionBounds = Duration.zero...Duration.hours(24)
     public var heartbeatBounds = Duration.zero...Duration.hours(24)
     public var assignmentBounds = Duration.zero...Duration.hours(24)
     public var sizeMax = 200
-    /// After how long share coordinators that do not answer are asked again to set up the state of a partition.
+    /// The time after which an unanswered request to initialize a share partition's state may be retried.
     public var initializeRetry = Duration.seconds(30)
 
     public init() {}
@@ -103,32 +104,32 @@ public struct ShareGroupSettings: Equatable, Sendable, TimeSettings {
     }
 }
 
-/// What holds for streams groups (KIP-1071).
+/// The configuration for streams groups (KIP-1071).
 public struct StreamsGroupSettings: Equatable, Sendable, TimeSettings {
     static let kind = "streams"
 
     public var session = Duration.seconds(45)
     public var heartbeat = Duration.seconds(5)
-    /// Between two targets of a group (KIP-1263).
+    /// The minimum time between two target assignments of a group (KIP-1263).
     public var assignmentInterval = Duration.seconds(1)
     public var sessionBounds = Duration.zero...Duration.hours(24)
     public var heartbeatBounds = Duration.zero...Duration.hours(24)
     public var assignmentBounds = Duration.zero...Duration.hours(24)
-    /// Whether large targets are made away from the loop (KIP-1263).
+    /// Whether large target assignments are computed off the event loop (KIP-1263).
     public var offloads = true
-    /// Members times tasks from which a target is large.
+    /// The size (members times tasks) at or above which an assignment is computed off the event loop.
     public var offloadMin = 10_000
-    /// How long the first target of a group waits for more members.
+    /// How long a group's first target assignment is delayed so that more members can join.
     public var initialDelay = Duration.seconds(3)
     public var sizeMax = Int(Int32.max)
-    /// Copies of the state of each task.
+    /// The number of standby replicas for each stateful task.
     public var standbys = 0
     public var standbysMax = 2
-    /// Names of the clients' tags by which the copies are spread.
+    /// The client tag keys across which standby replicas are spread.
     public var tags: [Identifier] = []
-    /// How often members tell how far the state of their tasks is.
+    /// The interval at which members report the changelog offsets of their tasks.
     public var offsetInterval = Duration.seconds(60)
-    /// How many records a copy of a state may lack to count as complete.
+    /// The maximum lag, in records, at which a task's state counts as caught up.
     public var acceptableLag: Int64 = 10_000
     public var isEnabled = true
 
@@ -149,7 +150,7 @@ public struct StreamsGroupSettings: Equatable, Sendable, TimeSettings {
 }
 
 extension TimeSettings {
-    /// What all kinds of groups with a target have.
+    /// Reads the timing settings that consumer, share and streams groups have in common.
     fileprivate mutating func readTimes(_ settings: BrokerSettings) {
         session = settings.duration("group.\(Self.kind).session.timeout.ms")
         heartbeat = settings.duration("group.\(Self.kind).heartbeat.interval.ms")
@@ -161,7 +162,7 @@ extension TimeSettings {
 }
 
 extension BrokerSettings {
-    /// Within which bounds groups of a kind may set `name` for themselves.
+    /// Returns the range within which a group of the given kind may override the setting `name`.
     fileprivate func bounds(_ kind: String, _ name: String) -> ClosedRange<Duration> {
         let least = duration("group.\(kind).min.\(name)")
         return least...max(least, duration("group.\(kind).max.\(name)"))

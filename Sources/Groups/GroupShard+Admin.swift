@@ -3,15 +3,15 @@ public import Coordination
 internal import InternalRecords
 public import Model
 
-/// What admin clients ask.
+/// Admin requests: deleting, listing and describing groups.
 extension GroupShard {
-    /// Whether there is anything of that name: a group, or offsets.
+    /// Returns true if a group of any type, or any offset, exists under this group ID.
     public func exists(_ group: Identifier) -> Bool {
         classic[group] != nil || consumers.has(group) || shares.has(group) || streams.has(group)
             || offsets.has(group)
     }
 
-    /// DeleteGroups: an empty group ends, with all its offsets, or what share coordinators know of it.
+    /// Handles DeleteGroups. Deletes an empty group with its offsets or, for a share group, its share state.
     public mutating func delete(
         _ group: Identifier, _ ticket: Ticket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -35,12 +35,12 @@ extension GroupShard {
     }
 
     private func hasMembers(_ group: Identifier) -> Bool {
-        // Who was only given a member id is none, and gets another when it comes back with it.
+        // Pending members (KIP-394) do not count. One that rejoins after the deletion gets a new member ID.
         if let found = classic[group] { return found.phase != .empty }
         return !consumers.isEmpty(group) || !shares.isEmpty(group) || !streams.isEmpty(group)
     }
 
-    /// ListGroups: all groups, in the order of their names.
+    /// All groups, sorted by group ID, for ListGroups.
     public var listing: [GroupListing] {
         var found = classic.values.map {
             GroupListing(
@@ -57,7 +57,7 @@ extension GroupShard {
         return found.sorted { $0.id < $1.id }
     }
 
-    /// DescribeGroups: a classic group; nil if there is none of that name.
+    /// Describes a classic group for DescribeGroups. Returns nil if no classic group has this ID.
     public func describeClassic(_ group: Identifier) -> ClassicDescription? {
         if let found = classic[group] { return ClassicDescription(found) }
         guard hasOnlyOffsets(group), offsets.has(group) else { return nil }
@@ -68,7 +68,7 @@ extension GroupShard {
         classic[group] == nil && !consumers.has(group) && !streams.has(group)
     }
 
-    /// For metrics: groups by protocol and state, and offsets.
+    /// The number of groups by type and state, and the number of committed offsets, for metrics.
     public var census: GroupCensus {
         var census = GroupCensus(offsets: offsets.count)
         for group in classic.values { census.classic[group.phase.name, default: 0] += 1 }
@@ -79,7 +79,7 @@ extension GroupShard {
     }
 }
 
-/// How many there are of what.
+/// Counts of groups, keyed by state name for each group type, and of committed offsets.
 public struct GroupCensus: Equatable, Sendable {
     public var classic: [String: Int] = [:]
     public var consumer: [String: Int] = [:]
@@ -87,13 +87,13 @@ public struct GroupCensus: Equatable, Sendable {
     public var streams: [String: Int] = [:]
     public var offsets: Int
 
-    /// Groups of all kinds.
+    /// The total number of groups of all types.
     public var groupCount: Int {
         [classic, consumer, share, streams].flatMap(\.values).reduce(0, +)
     }
 }
 
-/// A group in a list.
+/// One entry of a ListGroups response.
 public struct GroupListing: Equatable, Sendable {
     static let classicType = "classic"
     static let consumerType = "consumer"
@@ -106,7 +106,7 @@ public struct GroupListing: Equatable, Sendable {
     public let type: String
 }
 
-/// A classic group as an admin client sees it.
+/// The description of a classic group in a DescribeGroups response.
 public struct ClassicDescription: Equatable, Sendable {
     public struct Member: Equatable, Sendable {
         public let id: Identifier
@@ -124,7 +124,7 @@ public struct ClassicDescription: Equatable, Sendable {
     init(_ group: ClassicGroup) {
         state = group.phase.name
         protocolType = group.protocolType ?? ""
-        // What members said and got is of one generation only.
+        // Metadata and assignments are valid for one generation only, so they are omitted during a rebalance.
         let isStable = group.phase == .stable
         protocolName = isStable ? group.protocolName ?? "" : ""
         members = group.membersInOrder.map { member in

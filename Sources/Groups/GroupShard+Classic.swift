@@ -5,7 +5,7 @@ public import Model
 
 /// Requests of the classic protocol.
 extension GroupShard {
-    /// JoinGroup.
+    /// Handles a JoinGroup request. The response may be deferred until the join phase ends.
     public mutating func join(
         _ request: JoinRequest, _ ticket: Ticket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -23,7 +23,7 @@ extension GroupShard {
                     shard.joinConsumerGroup(group, request, ticket, &turn)
                     return
                 }
-                // Nobody is in it: it goes on as a classic group, with the offsets it has.
+                // An empty consumer group is converted to a classic group and keeps its committed offsets.
                 turn.write(shard.consumers.tombstones(of: group.id))
             }
             if shard.streams.has(request.groupID) {
@@ -48,7 +48,7 @@ extension GroupShard {
         return groupCount < groupsMax ? nil : .groupMaxSizeReached
     }
 
-    /// SyncGroup.
+    /// Handles a SyncGroup request. The response may be deferred until the leader's assignment is committed.
     public mutating func sync(
         _ request: SyncRequest, _ ticket: Ticket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -65,7 +65,7 @@ extension GroupShard {
         }
     }
 
-    /// Heartbeat.
+    /// Handles a Heartbeat request of the classic protocol.
     public mutating func heartbeat(
         _ groupID: Identifier, _ claim: MemberClaim, _ ticket: Ticket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -82,7 +82,7 @@ extension GroupShard {
         }
     }
 
-    /// LeaveGroup.
+    /// Handles a LeaveGroup request.
     public mutating func leave(
         _ groupID: Identifier, _ members: [LeaveRequest], _ ticket: Ticket, now: Instant,
         time: Timestamp
@@ -101,7 +101,7 @@ extension GroupShard {
         }
     }
 
-    /// A group that was begun by a request that led to nothing leaves no trace.
+    /// Removes a classic group that was created for a join that never succeeded and that has no offsets.
     mutating func forgetIfUnused(_ groupID: Identifier) {
         guard let group = classic[groupID], group.phase == .empty, group.generation == 0,
             group.protocolType == nil, group.pendingJoins.isEmpty,
@@ -110,6 +110,6 @@ extension GroupShard {
         classic[groupID] = nil
     }
 
-    /// All groups that have a state here.
+    /// The number of groups of all types in this shard, excluding those that have only offsets.
     var groupCount: Int { classic.count + consumers.count + shares.count + streams.count }
 }

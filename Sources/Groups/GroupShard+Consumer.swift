@@ -5,7 +5,7 @@ public import Model
 
 /// Requests of the consumer protocol (KIP-848).
 extension GroupShard {
-    /// ConsumerGroupHeartbeat.
+    /// Handles a ConsumerGroupHeartbeat request.
     public mutating func heartbeat(
         _ request: ConsumerHeartbeat, _ ticket: Ticket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -26,7 +26,7 @@ extension GroupShard {
         }
     }
 
-    // MARK: Staying
+    // MARK: Joining and heartbeating
 
     private mutating func stay(
         _ request: ConsumerHeartbeat, _ ticket: Ticket, _ turn: inout Turn
@@ -56,8 +56,8 @@ extension GroupShard {
         }
     }
 
-    /// Nobody has anything new to say: the session goes on. Most heartbeats end here, and copy nothing, for with many
-    /// members each finds memory that was not touched for seconds.
+    /// Fast path for a keep-alive heartbeat of a stable member: only renews the session. Most heartbeats take this
+    /// path. It avoids copying the group, because with many members that memory is unlikely to be in the CPU cache.
     private mutating func stayQuietly(
         _ request: ConsumerHeartbeat, _ ticket: Ticket, _ turn: inout Turn
     ) {
@@ -71,8 +71,8 @@ extension GroupShard {
         turn.reply(ticket, .heartbeat(reply))
     }
 
-    /// When a member is to come back: as soon as its target is made, or its partitions may be free, if it waits for
-    /// either.
+    /// Returns the heartbeat interval for the response. The interval is shortened while the member waits for a new
+    /// target assignment or for partitions that other members must revoke.
     private func interval(
         of group: ConsumerGroup, _ member: ConsumerMember, _ turn: Turn
     ) -> Duration {
@@ -84,19 +84,19 @@ extension GroupShard {
         return min(heartbeat, Self.wait(among: group.members.count))
     }
 
-    /// After how long a member of so many asks again for what is on its way.
+    /// Returns the shortened heartbeat interval for a waiting member in a group of the given size.
     static func wait(among members: Int) -> Duration { max(releaseWait, releaseShare * members) }
 
-    /// After how long a member asks again for partitions that others are to give up.
+    /// The minimum heartbeat interval for a member that waits for other members to revoke partitions.
     static let releaseWait = Duration.milliseconds(250)
-    /// The same for each member there is: a group sends no more than a thousand such heartbeats a second.
+    /// The per-member share of the shortened interval. It limits a group to 1,000 such heartbeats per second.
     private static let releaseShare = Duration.milliseconds(1)
 
-    /// What is added to the time until a target is made, so that it is there then.
+    /// A margin added to the time until the next target assignment, so that the heartbeat arrives after it.
     static let targetSlack = Duration.milliseconds(50)
 
-    /// What `member` says of itself is taken over, the partitions are shared out anew if that makes a difference,
-    /// and the member takes its next step, which is returned.
+    /// Records the member's updated metadata, bumps the group epoch if the change affects the assignment, and
+    /// reconciles the member one step toward its target. Returns the reconciled member.
     mutating func settle(
         _ member: ConsumerMember, owned: PartitionSet?, isReplaced: Bool,
         _ draft: inout ConsumerDraft, _ turn: inout Turn
@@ -114,7 +114,7 @@ extension GroupShard {
             }
         }
         if hasChanged || consumers.mustRefresh(id) {
-            // The first member has nobody to wait for.
+            // The first member of a group is assigned immediately, without waiting for the assignment interval.
             let isFirst = draft.group.members.count == 1 && before == nil
             draft.bump(image, isUrgent: isFirst, &turn)
             let cause: Rebalance.Cause =
@@ -131,7 +131,7 @@ extension GroupShard {
         return next
     }
 
-    /// The group that a heartbeat is for; a member that joins may make it, or change its protocol.
+    /// Returns a draft of the heartbeat's group. A joining member may create the group or upgrade a classic group.
     private func draft(
         for request: ConsumerHeartbeat, _ turn: Turn
     ) throws(ConsumerFault) -> ConsumerDraft {
@@ -150,8 +150,9 @@ extension GroupShard {
         return ConsumerDraft(ConsumerGroup(id: id))
     }
 
-    /// Checks that the member may be who it says. Returns whether it takes the place of a static member, which `draft`
-    /// then has handed over: of one that is away, or that spoke the classic protocol and does not say when it goes.
+    /// Validates the member's ID, instance ID and epoch. Returns true if it replaces a static member, whose state
+    /// `draft` then transfers. The replaced member must have left temporarily or use the classic protocol, in which
+    /// static members do not announce that they leave.
     private func admit(
         _ id: Identifier, _ request: ConsumerHeartbeat, _ draft: inout ConsumerDraft, _ turn: Turn
     ) throws(ConsumerFault) -> Bool {
@@ -216,8 +217,8 @@ extension GroupShard {
             telling: (ticket, .heartbeat(reply)))
     }
 
-    /// Members are taken out, and their partitions are given to others; a group that only has members of the
-    /// classic protocol left becomes a classic group.
+    /// Removes members and bumps the group epoch so that their partitions are reassigned. If only classic members
+    /// remain, the group is downgraded to a classic group where the migration policy allows it.
     mutating func remove(
         _ gone: [Identifier], from group: ConsumerGroup, _ cause: Rebalance.Cause,
         _ turn: inout Turn,
@@ -248,8 +249,9 @@ extension GroupShard {
         turn.report(group.id, done)
     }
 
-    /// The metadata has changed in a way that consumers may see: the named topics, or (nil) where any of them may
-    /// be. Groups whose topics look different get a new target.
+    /// Applies a new metadata image. Groups whose subscribed topics changed get a new epoch and target assignment.
+    ///
+    /// - Parameter topics: The names of the changed topics, or nil if any topic may have changed.
     public mutating func metadataChanged(
         _ image: MetadataImage, topics: [Identifier]?, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -258,13 +260,13 @@ extension GroupShard {
             shard.refreshShares(topics: topics, &turn)
             shard.refreshStreams(topics: topics, &turn)
             for id in shard.consumers.ids {
-                // A topic that is new may match.
+                // A newly created topic may match a regex subscription.
                 if shard.consumers.groups[id]?.hasPatterns == true { shard.resolve(id, &turn) }
                 guard let group = shard.consumers.groups[id], !group.members.isEmpty,
                     topics?.contains(where: group.isSubscribed) != false,
                     group.hash(of: image) != group.metadataHash
                 else { continue }
-                // If it cannot be written now, the next heartbeat tries again.
+                // Mark the group stale so that the next heartbeat retries if this write fails.
                 shard.consumers.refresh(id)
                 var draft = ConsumerDraft(group)
                 draft.bump(image, &turn)
@@ -274,7 +276,7 @@ extension GroupShard {
         }
     }
 
-    /// ConsumerGroupDescribe: a consumer group; nil if there is none of that name.
+    /// Describes a consumer group for ConsumerGroupDescribe. Returns nil if no consumer group has this ID.
     public func describeConsumer(_ group: Identifier) -> ConsumerDescription? {
         consumers.groups[group].map { ConsumerDescription($0, settings) }
     }

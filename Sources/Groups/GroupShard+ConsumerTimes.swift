@@ -1,9 +1,9 @@
 internal import Metadata
 internal import Model
 
-/// The time that members of consumer groups have.
+/// Session timeouts, rebalance timeouts and the assignment interval of consumer groups.
 extension GroupShard {
-    /// A group's own times, or the broker's.
+    /// Returns the group's timing settings: its own overrides, or else the broker defaults.
     func times(of group: Identifier) -> MemberTimes {
         MemberTimes(of: group, image, settings.consumer)
     }
@@ -12,7 +12,7 @@ extension GroupShard {
         member.classic?.session ?? times(of: group).session
     }
 
-    /// A member was heard of, and may have to give partitions up.
+    /// Renews the member's session. Starts its rebalance timeout if it must revoke partitions, or else cancels it.
     mutating func keepTime(
         of member: ConsumerMember, in group: Identifier, _ turn: inout Turn
     ) {
@@ -24,7 +24,7 @@ extension GroupShard {
         }
     }
 
-    /// A member's session begins anew.
+    /// Renews the member's session.
     mutating func heard(
         from member: ConsumerMember, in group: Identifier, _ turn: inout Turn
     ) {
@@ -40,7 +40,7 @@ extension GroupShard {
         }
     }
 
-    /// A member has been told to do something, and has its rebalance time-out for it.
+    /// Starts the rebalance timeout within which the member must revoke partitions, sync or rejoin.
     mutating func mustAct(_ member: ConsumerMember, in group: Identifier, _ turn: inout Turn) {
         let key = ConsumerMemberKey(group: group, member: member.id)
         if let due = consumers.sessions.mustAct(
@@ -80,7 +80,7 @@ extension GroupShard {
         remove([memberID], from: found, .partitionsNotRevoked, &turn)
     }
 
-    /// The time between two targets is over: changes since the last one get theirs.
+    /// Computes a pending target assignment once the assignment interval has elapsed.
     mutating func consumerTargetDue(_ group: Identifier, _ turn: inout Turn) {
         guard let found = consumers.groups[group] else { return }
         var draft = ConsumerDraft(found)
@@ -90,8 +90,8 @@ extension GroupShard {
         turn.write(draft.records)
     }
 
-    /// The partition is loaded: the members' sessions begin, and the time of those who must give up partitions. What
-    /// changed without a target gets one.
+    /// Starts session and rebalance timeouts after the partition is loaded, resolves regex subscriptions, and computes
+    /// any pending target assignments.
     mutating func consumersLoaded(_ turn: inout Turn) {
         for id in consumers.ids {
             for member in consumers.groups[id]?.membersInOrder ?? [] {

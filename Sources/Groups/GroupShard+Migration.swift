@@ -4,10 +4,10 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// How a group changes its protocol while it has members (KIP-848, online migration).
+/// Online migration of a non-empty group between the classic and consumer protocols (KIP-848).
 extension GroupShard {
-    /// A classic group as a consumer group: its members stay, with what they have as their targets. Returns a draft
-    /// whose records end the one and begin the other.
+    /// Converts a classic group to a consumer group. Each member's current assignment becomes its target. Returns a
+    /// draft whose records delete the classic group and create the consumer group.
     func upgrade(
         _ old: ClassicGroup, _ turn: Turn
     ) throws(ConsumerFault) -> ConsumerDraft {
@@ -21,7 +21,8 @@ extension GroupShard {
         return draft
     }
 
-    /// Somebody comes by whom a classic group becomes `group`: its members are told to join again.
+    /// Completes an upgrade: fails the classic group's waiting requests with REBALANCE_IN_PROGRESS so that its members
+    /// rejoin, and starts their sessions in `group`.
     mutating func upgraded(
         _ old: ClassicGroup, to group: ConsumerGroup, _ turn: inout Turn
     ) {
@@ -29,12 +30,12 @@ extension GroupShard {
         classic[old.id]?.answerAll(.rebalanceInProgress, &turn)
         for member in group.membersInOrder { heard(from: member, in: old.id, &turn) }
         consumers.opened(old.id, .protocolChanged, "", turn)
-        // What the leader gave them is no target of ours, though nobody may be new.
+        // The classic leader computed the current targets, so force a new assignment even if no member is new.
         consumers.refresh(old.id)
     }
 
-    /// The records by which a group that speaks the classic protocol only, but for `gone`, becomes a classic group;
-    /// nil if it does not.
+    /// Returns the records that downgrade `group` to a classic group once the members in `gone` are removed. Returns
+    /// nil unless all remaining members use the classic protocol and a downgrade is allowed.
     func downgrade(
         _ group: ConsumerGroup, without gone: Set<Identifier>, _ turn: Turn
     ) -> [GroupRecord]? {
@@ -51,7 +52,7 @@ extension GroupShard {
 }
 
 extension ConsumerDraft {
-    /// The members of a classic group, as they stand.
+    /// Adds the members of a classic group with their current subscriptions and assignments.
     fileprivate mutating func add(
         _ old: ClassicGroup, _ image: MetadataImage
     ) throws(ConsumerFault) {
@@ -73,7 +74,7 @@ extension ConsumerDraft {
             member.classic = ClassicSide(session: classic.session, protocols: classic.protocols)
             member.epoch = old.generation
             member.previousEpoch = old.generation
-            // A leader may have given a partition to two.
+            // The classic leader may have assigned a partition to two members. The first member keeps it.
             member.assigned = assigned.subtracting(taken)
             taken = taken.union(assigned)
             add([
@@ -87,7 +88,7 @@ extension ConsumerDraft {
 }
 
 extension ConsumerMember {
-    /// What a classic leader has given to a member; nil if that cannot be read, or says more than partitions.
+    /// Decodes a classic assignment. Returns nil if it is malformed or contains user data.
     fileprivate static func partitions(
         in bytes: SharedBytes, _ image: MetadataImage
     ) -> PartitionSet? {
@@ -108,7 +109,7 @@ extension ConsumerMember {
         }
     }
 
-    /// What the member has, as a classic leader would say it.
+    /// Encodes the member's current assignment in the classic consumer protocol's format.
     func classicAssignment(in image: MetadataImage) -> SharedBytes {
         var assignment = ConsumerProtocolAssignment()
         assignment.assignedPartitions = assigned.inOrder.compactMap { topic in
@@ -125,7 +126,7 @@ extension ConsumerMember {
         return writer.finish()
     }
 
-    /// The version in which the member told its subscription.
+    /// The consumer protocol version of the member's subscription, capped at the newest supported version.
     private var classicVersion: Int16 {
         let newest = ConsumerProtocolAssignment.validVersions.upperBound
         guard let metadata = classic?.protocols.first?.metadata else { return newest }
@@ -139,7 +140,7 @@ extension ConsumerMember {
 }
 
 extension PartitionSet {
-    /// What a classic member says it has.
+    /// Creates the set of partitions that a classic member reports as owned.
     init(_ subscription: ConsumerProtocolSubscription, in image: MetadataImage) {
         self.init(
             subscription.ownedPartitions.compactMap { topic in
@@ -149,8 +150,8 @@ extension PartitionSet {
 }
 
 extension ClassicGroup {
-    /// A consumer group of classic members as a classic group whose members must meet; nil if they share no
-    /// assignor.
+    /// Creates a classic group from the remaining classic members of a consumer group. Returns nil if they have no
+    /// assignor in common.
     fileprivate init?(
         _ group: ConsumerGroup, _ left: [ConsumerMember], _ image: MetadataImage
     ) {

@@ -4,9 +4,9 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// Members of the classic protocol in consumer groups: while an application moves from one protocol to the other,
-/// both live in one group. The coordinator shares the partitions out for all; to a classic member each step of its
-/// way is a rebalance of its own, with its epoch as the generation.
+/// Classic protocol members in consumer groups. During a migration, members of both protocols share one group and the
+/// coordinator computes the assignment for all of them. A classic member sees each reconciliation step as a separate
+/// rebalance, with its member epoch as the generation.
 extension GroupShard {
     // MARK: Joining
 
@@ -40,7 +40,7 @@ extension GroupShard {
             id = turn.memberID(after: request.client.id)
             isReplaced = false
             if request.takesMemberID {
-                // KIP-394. The id need not be kept: whoever comes with one that is not known is new.
+                // KIP-394. The ID is not stored, because a join with an unknown ID is treated as a new member.
                 turn.reply(ticket, .joined(.failure(.memberIdRequired, id)))
                 return
             }
@@ -53,7 +53,7 @@ extension GroupShard {
         let next = settle(member, owned: owned, isReplaced: isReplaced, &draft, &turn)
         heard(from: next, in: group.id, &turn)
         consumers.sessions.hasActed(ConsumerMemberKey(group: group.id, member: id))
-        // It must fetch its assignment in time, and come back if it has to give something up.
+        // The member must send SyncGroup within the rebalance timeout, and rejoin if it must revoke partitions.
         mustAct(next, in: group.id, &turn)
         let reply = GroupReply.joined(JoinReply(next))
         if draft.records.isEmpty {
@@ -63,7 +63,8 @@ extension GroupShard {
         }
     }
 
-    /// A static member joins: under a new id if it does not say one.
+    /// Resolves the member ID of a joining static member. If the request has no ID, the member gets a new one and
+    /// replaces any existing member with the same instance ID.
     private func claim(
         _ instance: Identifier, _ request: JoinRequest, _ draft: inout ConsumerDraft,
         _ turn: inout Turn
@@ -79,7 +80,7 @@ extension GroupShard {
         return (id, true)
     }
 
-    // MARK: Staying
+    // MARK: Syncing and heartbeating
 
     mutating func syncConsumerGroup(
         _ group: ConsumerGroup, _ request: SyncRequest, _ ticket: Ticket, _ turn: inout Turn
@@ -114,7 +115,7 @@ extension GroupShard {
             guard member.epoch == claim.generation else { return .illegalGeneration }
             heard(from: member, in: group.id, &turn)
             if let records = downgrade(group, without: [], turn) {
-                // The last one that spoke the consumer protocol has come back with the classic one.
+                // The last member that used the consumer protocol has rejoined with the classic protocol.
                 turn.write(records, then: .downgraded(group: group.id))
                 return .rebalanceInProgress
             }
@@ -136,7 +137,7 @@ extension GroupShard {
         var codes: [ErrorCode] = []
         for request in members {
             do throws(ConsumerFault) {
-                // An operator may know the instance only.
+                // An admin client may identify the member by instance ID alone.
                 let byInstance = request.instanceID.flatMap { group.staticMembers[$0] }
                 let id = request.memberID.isEmpty ? byInstance ?? "" : request.memberID
                 // An admin client removes members of either protocol.
@@ -162,7 +163,7 @@ extension GroupShard {
 }
 
 extension ConsumerMember {
-    /// Takes over what a JoinGroup says.
+    /// Updates the member's metadata from a JoinGroup request.
     fileprivate mutating func update(
         _ request: JoinRequest, _ subscription: ConsumerProtocolSubscription
     ) {
@@ -176,7 +177,7 @@ extension ConsumerMember {
         classic = ClassicSide(session: request.session, protocols: request.protocols)
     }
 
-    /// Whether a classic member must join again to come further.
+    /// Returns true if a classic member must rejoin to make progress toward its target assignment.
     fileprivate func mustRejoin(in group: ConsumerGroup, _ image: MetadataImage) -> Bool {
         switch state {
         case .unrevoked: true
@@ -187,7 +188,7 @@ extension ConsumerMember {
 }
 
 extension ConsumerGroup {
-    /// Whether a member with these protocols could be in the group: all classic members must share one.
+    /// Returns true if a joining member has a protocol in common with all classic members of the group.
     fileprivate func supports(_ type: Identifier, _ protocols: [ClassicProtocol]) -> Bool {
         guard type == ClassicGroup.consumerType, !protocols.isEmpty else { return false }
         let others = members.values.compactMap { $0.classic?.protocols }
@@ -211,7 +212,8 @@ extension ConsumerGroup {
 }
 
 extension JoinReply {
-    /// A member of the classic protocol that nobody leads: it asks for its assignment next.
+    /// Creates the response for a classic member of a consumer group. It names no leader, so the member sends SyncGroup
+    /// next without computing an assignment.
     fileprivate init(_ member: ConsumerMember) {
         self.init()
         generation = member.epoch

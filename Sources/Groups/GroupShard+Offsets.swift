@@ -2,9 +2,9 @@ public import Coordination
 internal import InternalRecords
 public import Model
 
-/// Committed offsets.
+/// Committing, fetching, deleting and expiring offsets. Kafka's equivalent is `OffsetMetadataManager`.
 extension GroupShard {
-    /// OffsetCommit.
+    /// Handles an OffsetCommit request. Accepted offsets are acknowledged once their records are committed.
     public mutating func commit(
         _ request: OffsetCommit, _ ticket: Ticket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -23,7 +23,7 @@ extension GroupShard {
         }
     }
 
-    /// What each offset of a commit is answered, and the records of those that are taken.
+    /// Validates each offset of a commit. Returns an error code for each, and the records for the accepted ones.
     static func checked(
         _ request: OffsetCommit, _ turn: Turn
     ) -> (codes: [ErrorCode], records: [GroupRecord]) {
@@ -57,9 +57,9 @@ extension GroupShard {
                 group: request.groupID, topic: entry.topic, partition: entry.partition), value)
     }
 
-    /// Whether a commit comes from who may make it; nil if it does. A group that does not exist is made by the
-    /// commit of somebody who is no member: it only stores offsets. Old consumers without a group commit to that of no
-    /// name.
+    /// Validates the committer's membership and returns the error, or nil if the commit is allowed. A non-member may
+    /// commit to a group that does not exist, which then only stores offsets. The empty group ID is allowed because old
+    /// consumers without a group commit to it.
     private func fault(of request: OffsetCommit) -> ErrorCode? {
         if let group = classic[request.groupID] { return group.fault(ofCommit: request.claim) }
         if consumers.has(request.groupID) { return consumers.fault(of: request) }
@@ -75,12 +75,12 @@ extension GroupShard {
         from member: Identifier, in group: Identifier, _ turn: inout Turn
     ) {
         guard !member.isEmpty, let phase = classic[group]?.phase else { return }
-        // While the assignment is awaited commits are refused, and those of nobody prove nothing.
+        // A commit renews the session, except in CompletingRebalance (where commits fail) or without a member ID.
         if phase == .stable || phase.isPreparing { classic[group]?.heard(from: member, &turn) }
     }
 
-    /// OffsetFetch: where `group` stands; nil where it has not committed anything, or for another topic of the
-    /// same name.
+    /// Returns the group's committed offset for OffsetFetch. Returns nil if the group has none, or if the offset
+    /// belongs to a topic with the same name but a different topic ID.
     public func offset(
         of group: Identifier, _ topic: Identifier, _ topicID: TopicID?, _ partition: Int32
     ) -> CommittedOffset? {
@@ -89,23 +89,23 @@ extension GroupShard {
         return found
     }
 
-    /// OffsetFetch for everything that a group has committed, in the order of topics and partitions.
+    /// Returns all of the group's committed offsets for OffsetFetch, sorted by topic and partition.
     public func offsets(
         of group: Identifier
     ) -> [(topic: Identifier, partition: Int32, offset: CommittedOffset)] {
         offsets.entries(of: group).map { ($0.key.topic, $0.key.partition, $0.value) }
     }
 
-    /// Whether somebody who claims to be a member may read offsets; nil if so (KIP-848).
+    /// Validates the member ID and epoch of an OffsetFetch request (KIP-848). Returns the error, or nil if valid.
     public func fault(ofFetch claim: MemberClaim, in group: Identifier) -> ErrorCode? {
         guard claim.generation >= 0 || !claim.memberID.isEmpty else { return nil }
         return consumers.fault(ofFetch: claim, in: group)
             ?? streams.fault(ofFetch: claim, in: group)
     }
 
-    // MARK: Their end
+    // MARK: Deletion and expiration
 
-    /// OffsetDelete.
+    /// Handles an OffsetDelete request. Offsets of topics that the group subscribes to are not deleted.
     public mutating func deleteOffsets(
         of group: Identifier, _ partitions: [TopicPartition], _ ticket: Ticket, now: Instant,
         time: Timestamp
@@ -118,7 +118,7 @@ extension GroupShard {
             if let other = shard.classic[group], other.phase != .empty,
                 other.protocolType != ClassicGroup.consumerType
             {
-                // What such members consume cannot be seen from here.
+                // The coordinator cannot read the subscriptions of other protocol types.
                 turn.reply(ticket, .error(.nonEmptyGroup))
                 return
             }
@@ -150,7 +150,7 @@ extension GroupShard {
         return consumers.isSubscribed(group, to: topic) || streams.isSubscribed(group, to: topic)
     }
 
-    /// Topics are gone: so are the offsets in them, and the states that share groups had of them.
+    /// Deletes the offsets and share state metadata that groups have for the deleted topics.
     public mutating func topicsDeleted(
         _ topics: [TopicID: Identifier], now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -163,8 +163,8 @@ extension GroupShard {
         }
     }
 
-    /// Offsets that have outlived their group, or their use in it (KIP-211, 496). What a transaction is about has
-    /// not.
+    /// Deletes expired offsets (KIP-211, KIP-496), and empty groups that have no offsets left. An offset does not
+    /// expire while an open transaction has a pending commit for its partition.
     mutating func expireOffsets(_ turn: inout Turn) {
         let groups = Set(offsets.groupIDs).union(classic.keys).union(consumers.ids)
         for group in groups.union(streams.ids).sorted() {
@@ -186,7 +186,7 @@ extension GroupShard {
         }
     }
 
-    /// Since when an offset counts as unused; nil while it is in use.
+    /// Returns the time from which an offset's retention period runs, or nil while the offset is in use.
     private func countsFrom(
         _ group: Identifier, _ topic: Identifier, _ value: CommittedOffset
     ) -> Timestamp? {
@@ -217,7 +217,7 @@ extension GroupShard {
         return consumers.isEmpty(group) ? consumers.tombstones(of: group) : []
     }
 
-    /// Records of one batch of the log.
+    /// The maximum number of records in one batch when a large write is split.
     static let batchMax = 1_000
     /// The size that a batch of small records stays below: half of the default `max.message.bytes`.
     private static let batchBytes = 512 << 10
@@ -229,7 +229,7 @@ extension GroupShard {
         max(1, min(batchMax, batchBytes / (group.utf8.count + recordOverhead)))
     }
 
-    /// Writes records that nobody waits for.
+    /// Writes records for which no request is waiting, in batches of at most `batchMax`.
     func write(_ records: [GroupRecord], _ turn: inout Turn) {
         var rest = records[...]
         while let first = rest.first {
@@ -241,7 +241,7 @@ extension GroupShard {
 }
 
 extension ClassicGroup {
-    /// Whether a commit comes from who may make it; nil if it does.
+    /// Validates the committer's member ID and generation. Returns the error, or nil if the commit is allowed.
     func fault(ofCommit claim: MemberClaim) -> ErrorCode? {
         if claim.generation < 0, phase == .empty { return nil }
         guard !claim.isNobody else { return .unknownMemberId }

@@ -2,28 +2,27 @@ internal import InternalRecords
 internal import Metadata
 public import Model
 
-/// Subscriptions by pattern (KIP-848): the names are matched away from the loop, and what was found is stored.
+/// Regex subscriptions (KIP-848). The driver matches topic names off the event loop, and the shard stores the result.
 extension GroupShard {
-    /// Has the group's patterns matched, unless that goes on.
+    /// Requests resolution of the group's patterns. If one is in flight, another follows when it completes.
     mutating func resolve(_ group: Identifier, _ turn: inout Turn) {
         guard consumers.beginResolving(group) else { return }
         turn.resolve(group)
     }
 
-    /// Patterns may stand for other topics though none has changed: who may see them has.
+    /// Resolves all patterns again after an ACL change, which can change the topics that subscribers may see.
     public mutating func accessChanged(now: Instant, time: Timestamp) -> [GroupEffect] {
         handle(now, time) { shard, turn in shard.resolveAll(&turn) }
     }
 
-    /// Has the patterns of all groups matched.
+    /// Requests resolution of the patterns of all groups.
     mutating func resolveAll(_ turn: inout Turn) {
         for id in consumers.ids where consumers.groups[id]?.hasPatterns == true {
             resolve(id, &turn)
         }
     }
 
-    /// The patterns of a group, when the household comes to match them, each with the addresses of who subscribes by
-    /// it.
+    /// Returns the patterns that the driver must resolve for a group, each with the hosts of its subscribers.
     public func patterns(of group: Identifier) -> [(pattern: Identifier, hosts: Set<Identifier>)] {
         var hosts: [Identifier: Set<Identifier>] = [:]
         for member in (consumers.groups[group]?.members ?? [:]).values {
@@ -34,13 +33,13 @@ extension GroupShard {
         return hosts.sorted { $0.key < $1.key }.map { (pattern: $0.key, hosts: $0.value) }
     }
 
-    /// Whether a group subscribes to a pattern already.
+    /// Returns true if the group already has a stored resolution of the pattern.
     public func knows(_ pattern: Identifier, in group: Identifier) -> Bool {
         consumers.groups[group]?.patterns[pattern] != nil
     }
 
-    /// Patterns were matched with the names of the topics at an offset of the metadata. One that could not be is not
-    /// among them, and stands for what it stood for.
+    /// Stores the topics that a group's patterns matched at metadata offset `version`. A pattern that could not be
+    /// resolved is absent from `found` and keeps its previous topics.
     public mutating func resolved(
         _ id: Identifier, _ found: [(pattern: Identifier, topics: [Identifier])], version: Int64,
         now: Instant, time: Timestamp
@@ -56,7 +55,7 @@ extension GroupShard {
                 let topics = Set(topics)
                 let before = group.patterns[pattern]?.topics
                 guard before != topics else { continue }
-                // Others may subscribe to the same topics already.
+                // A new pattern that matches no topic is stored without bumping the group epoch.
                 hasChanged = hasChanged || before ?? [] != topics
                 draft.add(
                     ConsumerRecords.pattern(

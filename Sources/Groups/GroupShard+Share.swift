@@ -3,9 +3,9 @@ internal import InternalRecords
 internal import Metadata
 public import Model
 
-/// Members of share groups (KIP-932).
+/// Share group membership (KIP-932).
 extension GroupShard {
-    /// ShareGroupHeartbeat.
+    /// Handles a ShareGroupHeartbeat request.
     public mutating func heartbeat(
         _ request: ShareHeartbeat, _ ticket: Ticket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -26,7 +26,7 @@ extension GroupShard {
         }
     }
 
-    // MARK: Staying
+    // MARK: Joining and heartbeating
 
     private mutating func stay(
         _ request: ShareHeartbeat, _ ticket: Ticket, _ turn: inout Turn
@@ -66,8 +66,8 @@ extension GroupShard {
         if let needed { turn.write([needed.record], then: .shareStates(needed.task)) }
     }
 
-    /// What `member` says of itself is taken over, the partitions are shared out anew if that makes a difference, and
-    /// the member goes to its target. Returns it as it is then.
+    /// Records the member's updated metadata, bumps the group epoch if the change affects the assignment, and moves the
+    /// member to its target assignment. Returns the updated member.
     private mutating func settle(
         _ member: ShareMember, _ draft: inout ShareDraft, _ turn: inout Turn
     ) -> ShareMember {
@@ -87,9 +87,9 @@ extension GroupShard {
         return next
     }
 
-    /// The group that a request is for.
+    /// Returns the share group with this ID, or a new one if none exists and `time` is set.
     ///
-    /// - Parameter time: nil if the request may not begin one.
+    /// - Parameter time: The current time, or nil if the request may not create a group.
     func shareGroup(
         _ id: Identifier, beginningAt time: Timestamp?
     ) throws(ConsumerFault) -> ShareGroup {
@@ -106,8 +106,8 @@ extension GroupShard {
         return shares.begin(id, at: time)
     }
 
-    /// When a member is to come back: as soon as a target is made, or there may be something to assign, if the group
-    /// waits for either.
+    /// Returns the heartbeat interval for the response. The interval is shortened while the group waits for a new
+    /// target assignment or for share state to be initialized.
     private func interval(of group: ShareGroup, _ turn: Turn) -> Duration {
         let heartbeat = shareTimes(of: group.id).heartbeat
         if group.epoch > group.targetEpoch {
@@ -138,7 +138,7 @@ extension GroupShard {
             then: .reply(ticket, .heartbeat(reply)), &turn)
     }
 
-    /// A member is taken out, and its partitions are given to others.
+    /// Removes a member and bumps the group epoch so that its partitions are reassigned.
     private mutating func remove(
         _ member: Identifier, from group: ShareGroup, _ cause: Rebalance.Cause,
         then: GroupWrite = .nothing, _ turn: inout Turn
@@ -150,7 +150,7 @@ extension GroupShard {
         turn.write(draft.records, then: then)
     }
 
-    /// Tells of a rebalance whose target is made with `draft`.
+    /// Tracks the group's rebalance, and reports it as complete if `draft` has the target for its current epoch.
     mutating func reportRebalance(
         _ draft: ShareGroup, _ cause: Rebalance.Cause, _ member: Identifier, _ turn: inout Turn
     ) {
@@ -158,9 +158,9 @@ extension GroupShard {
         turn.report(draft.id, done)
     }
 
-    // MARK: Time
+    // MARK: Timeouts
 
-    /// A group's own times, or the broker's.
+    /// Returns the group's timing settings: its own overrides, or else the broker defaults.
     private func shareTimes(of group: Identifier) -> MemberTimes {
         MemberTimes(of: group, image, settings.share)
     }
@@ -191,7 +191,7 @@ extension GroupShard {
         }
     }
 
-    /// The time between two targets is over: changes since the last one get theirs.
+    /// Computes a pending target assignment once the assignment interval has elapsed.
     mutating func shareTargetDue(_ id: Identifier, _ turn: inout Turn) {
         guard let group = shares.groups[id] else { return }
         var draft = ShareDraft(group)
@@ -201,7 +201,7 @@ extension GroupShard {
         turn.write(draft.records)
     }
 
-    /// The partition is loaded: the members' sessions begin, and what changed without a target gets one.
+    /// Starts member sessions after the partition is loaded, and computes any pending target assignments.
     mutating func sharesLoaded(_ turn: inout Turn) {
         for id in shares.ids {
             for member in shares.groups[id]?.membersInOrder ?? [] {
@@ -211,7 +211,7 @@ extension GroupShard {
         }
     }
 
-    /// The metadata has changed: what members subscribe to may have more partitions, or none any more.
+    /// Updates share groups after a metadata change, which may have added or removed subscribed partitions.
     mutating func refreshShares(topics: [Identifier]?, _ turn: inout Turn) {
         for (id, group) in shares.groups.sorted(by: { $0.key < $1.key }) {
             let named = group.subscribedTopics.filter { topics?.contains($0) != false }
@@ -220,7 +220,7 @@ extension GroupShard {
             draft.bumpIfChanged(image, &turn)
             let needed = initialize(topics: named, of: draft.group, turn)
             if !draft.records.isEmpty {
-                // If it cannot be written now, the next heartbeat tries again.
+                // Mark the group stale so that the next heartbeat retries if this write fails.
                 shares.refresh(id)
                 reportRebalance(draft.group, .topicsChanged, "", &turn)
                 turn.write(draft.records)
@@ -229,7 +229,7 @@ extension GroupShard {
         }
     }
 
-    /// ShareGroupDescribe: a share group; nil if there is none of that name.
+    /// Describes a share group for ShareGroupDescribe. Returns nil if no share group has this ID.
     public func describeShare(_ group: Identifier) -> ShareDescription? {
         shares.groups[group].map(ShareDescription.init)
     }

@@ -3,7 +3,7 @@ internal import InternalRecords
 internal import Metadata
 public import Model
 
-/// Where a share group is to begin in a partition.
+/// The requested start offset of a share group in one partition.
 public struct ShareOffset: Equatable, Sendable {
     public let partition: TopicPartition
     public let offset: Offset
@@ -14,14 +14,14 @@ public struct ShareOffset: Equatable, Sendable {
     }
 }
 
-/// Where share groups begin to read, as admin clients see and change it.
+/// Admin requests that read and change the start offsets of share groups.
 extension GroupShard {
-    /// Partitions of which a group has a state; nil if there is no share group of that name.
+    /// Returns the partitions whose share state is initialized, or nil if no share group has this ID.
     public func initializedPartitions(of group: Identifier) -> PartitionSet? {
         shares.groups[group]?.states.initialized
     }
 
-    /// AlterShareGroupOffsets: a group without members begins elsewhere. One that does not exist is begun.
+    /// Handles AlterShareGroupOffsets. Sets the start offsets of an empty group, creating the group if necessary.
     public mutating func alter(
         _ id: Identifier, to offsets: [ShareOffset], _ ticket: Ticket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -41,7 +41,7 @@ extension GroupShard {
                 starts[key] = wanted.offset
             }
             let partitions = PartitionSet(starts.keys.map { ($0.topicID, [$0.partition]) })
-            // With another epoch: what leaders still store for members of before must not count.
+            // Bump the epoch to fence state that partition leaders are still writing for former members.
             var draft = ShareDraft(group)
             if !partitions.isEmpty { draft.bump(shard.image, &turn) }
             let epoch = draft.group.epoch
@@ -52,7 +52,8 @@ extension GroupShard {
         }
     }
 
-    /// DeleteShareGroupOffsets: a group without members forgets topics. They are answered in the order asked.
+    /// Handles DeleteShareGroupOffsets. Deletes an empty group's share state for the topics. The response has one error
+    /// code per topic, in request order.
     public mutating func deleteOffsets(
         ofShare id: Identifier, _ topics: [Identifier], _ ticket: Ticket, now: Instant,
         time: Timestamp
@@ -78,8 +79,8 @@ extension GroupShard {
         }
     }
 
-    /// A group whose offsets may be changed; nil if the request was answered. While share coordinators have something
-    /// else to do for the group, clients are told to ask again.
+    /// Returns the group if its offsets may be changed; otherwise sends an error response and returns nil. While a
+    /// share coordinator request for the group is in flight, the error is the retriable COORDINATOR_LOAD_IN_PROGRESS.
     private func emptyShare(
         _ id: Identifier, mayBegin: Bool, _ ticket: Ticket, _ turn: inout Turn
     ) -> ShareGroup? {
@@ -101,7 +102,8 @@ extension GroupShard {
         return nil
     }
 
-    /// Has share coordinators change states; answers at once if there are none.
+    /// Logs the intended change, then sends it to the share coordinators. Responds immediately if `partitions` is
+    /// empty.
     private mutating func change(
         _ draft: ShareDraft, _ partitions: PartitionSet, _ change: ShareStateTask.Change,
         _ purpose: ShareStateTask.Purpose, _ turn: inout Turn,
@@ -123,7 +125,7 @@ extension GroupShard {
 }
 
 extension ShareGroup {
-    /// All partitions of a topic that may have a state: it may be on its way out.
+    /// Returns the topic's partitions that may have share state. While a deletion is incomplete, that is all of them.
     fileprivate func partitionsWithState(of topic: TopicImage) -> [Int32] {
         if let known = states.initialized.byTopic[topic.id] { return known }
         return states.deleting.contains(topic.id) ? Array(0..<Int32(topic.partitionCount)) : []

@@ -3,12 +3,13 @@ internal import InternalRecords
 internal import Metadata
 public import Model
 
-/// The states that share coordinators keep of partitions for share groups (KIP-932): set up when a member wants to
-/// read, altered and deleted by admin clients.
+/// Management of the per-partition state that share coordinators store for share groups (KIP-932). State is initialized
+/// when a member subscribes, and altered or deleted by admin clients.
 ///
-/// What is asked of share coordinators is written first, so that the next group coordinator knows what may be there.
+/// Each change is logged before it is sent, so that after a failover the new coordinator knows which state may exist.
 extension GroupShard {
-    /// What must be done before members can be given `topics`; nil if nothing must, or if it is being done.
+    /// Returns the record and task that initialize the missing share state for `topics`. Returns nil if every partition
+    /// is initialized or has a request in flight.
     mutating func initialize(
         topics: [Identifier], of group: ShareGroup, _ turn: Turn
     ) -> (record: GroupRecord, task: ShareStateTask)? {
@@ -26,9 +27,9 @@ extension GroupShard {
         return (.share(ShareRecords.states(group.id, states)), task)
     }
 
-    /// Share coordinators have done what they could.
+    /// Handles the share coordinators' responses to a task.
     ///
-    /// - Parameter failures: the partitions of which they could not, or nobody knows.
+    /// - Parameter failures: The error for each partition whose change failed or has an unknown outcome.
     public mutating func statesChanged(
         _ task: ShareStateTask, _ failures: [PartitionKey: ErrorCode], now: Instant,
         time: Timestamp
@@ -36,7 +37,7 @@ extension GroupShard {
         handle(now, time) { shard, turn in shard.statesChanged(task, failures, &turn) }
     }
 
-    /// The record before a task could not be written, so nobody is asked.
+    /// Abandons a task without sending it, because the record that precedes it could not be written.
     mutating func statesNotWritten(
         _ task: ShareStateTask, _ error: ErrorCode, _ turn: inout Turn
     ) {
@@ -54,7 +55,7 @@ extension GroupShard {
         shares.ended(task)
         var failures = failures
         if task.change == .delete {
-            // The states of a topic that is gone go by themselves.
+            // The share state of a deleted topic is removed automatically, so this error counts as success.
             failures = failures.filter { $0.value != .unknownTopicOrPartition }
         }
         guard let group = shares.groups[task.group] else {
@@ -70,7 +71,7 @@ extension GroupShard {
         deleteFenced(task, failures, group, &turn)
     }
 
-    /// Writes what has become of the states, and tells who waits for it.
+    /// Writes the outcome of a task and responds to the request that is waiting for it, if any.
     mutating func answer(
         _ task: ShareStateTask, _ failures: [PartitionKey: ErrorCode], _ records: [GroupRecord],
         _ turn: inout Turn
@@ -98,8 +99,9 @@ extension GroupShard {
         }
     }
 
-    /// Where a group of the same name was before, a state may be left that is newer than this group. It is none of
-    /// ours, unless it was asked for again meanwhile: the next heartbeat sets another one up.
+    /// Deletes leftover state that fenced an initialization. An earlier group with the same ID may have left state with
+    /// a higher epoch. The deletion is skipped if another request is in flight or the partition has been initialized
+    /// since. The next heartbeat initializes the state again.
     private mutating func deleteFenced(
         _ task: ShareStateTask, _ failures: [PartitionKey: ErrorCode], _ group: ShareGroup,
         _ turn: inout Turn
@@ -116,15 +118,15 @@ extension GroupShard {
         turn.changeStates(cleanup)
     }
 
-    // MARK: The end of a group
+    // MARK: Group deletion
 
-    /// An empty group ends when its states are gone.
+    /// Deletes an empty share group. Its share state is deleted first, then its records.
     mutating func deleteShare(_ group: ShareGroup, _ ticket: Ticket, _ turn: inout Turn) {
         guard !shares.isUnderway(group.id) else {
             return turn.reply(ticket, .error(.coordinatorLoadInProgress))
         }
         var partitions = group.states.all
-        // Somebody has begun to delete these, and did not get to the end.
+        // Include the topics of an earlier deletion that did not complete.
         for topic in group.states.deleting {
             partitions.replace(topic, by: Array(0..<Int32(image.topic(topic)?.partitionCount ?? 0)))
         }
@@ -147,7 +149,7 @@ extension GroupShard {
         }
     }
 
-    /// Topics are gone, and the states of their partitions with them.
+    /// Removes deleted topics from the state partition metadata of every share group.
     mutating func forgetStates(of topics: Set<TopicID>, _ turn: inout Turn) {
         for (id, group) in shares.groups.sorted(by: { $0.key < $1.key }) {
             var states = group.states
@@ -159,7 +161,7 @@ extension GroupShard {
 }
 
 extension ShareStates {
-    /// As they are after a task.
+    /// Returns the state partition metadata after applying the outcome of a task.
     fileprivate func changed(
         by task: ShareStateTask, _ failures: [PartitionKey: ErrorCode]
     ) -> ShareStates {

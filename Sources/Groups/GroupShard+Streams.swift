@@ -3,9 +3,9 @@ internal import InternalRecords
 internal import Metadata
 public import Model
 
-/// Members of streams groups (KIP-1071).
+/// Streams group membership (KIP-1071).
 extension GroupShard {
-    /// StreamsGroupHeartbeat.
+    /// Handles a StreamsGroupHeartbeat request.
     public mutating func heartbeat(
         _ request: StreamsHeartbeat, _ ticket: Ticket, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -23,7 +23,7 @@ extension GroupShard {
         }
     }
 
-    // MARK: Staying
+    // MARK: Joining and heartbeating
 
     private mutating func stay(
         _ request: StreamsHeartbeat, _ ticket: Ticket, _ turn: inout Turn
@@ -42,7 +42,8 @@ extension GroupShard {
             throw ConsumerFault(.invalidRequest, "The group has no topology. Join again.")
         }
         let before = draft.group.members[request.memberID]
-        // What it was given may be gone with a part of a topic: it is told to give that up.
+        // Do not validate tasks that the coordinator assigned. Their partitions may no longer exist, in which case the
+        // member is asked to revoke them.
         let given = before?.assigned.union(before?.revoking ?? StreamsTasks())
         try plan.check(request.owned?.subtracting(given ?? StreamsTasks()))
         var member = before ?? StreamsMember(id: request.memberID)
@@ -60,8 +61,8 @@ extension GroupShard {
         }
     }
 
-    /// What `member` says of itself is taken over, the tasks are shared out anew if that makes a difference, and the
-    /// member takes its next step, which is returned.
+    /// Records the member's updated metadata, bumps the group epoch if the change affects the assignment, and
+    /// reconciles the member one step toward its target. Returns the reconciled member.
     private mutating func settle(
         _ member: StreamsMember, _ request: StreamsHeartbeat, _ plan: TopologyPlan,
         isReplaced: Bool, hasTopology: Bool, _ draft: inout StreamsDraft, _ turn: inout Turn
@@ -83,7 +84,7 @@ extension GroupShard {
             streams.open.opened(id, .memberReplaced, member.id, turn)
         }
         retargetIfDue(&draft, plan, &turn)
-        // Who joins has nothing.
+        // A joining member owns no tasks.
         let owned = request.isJoining ? StreamsTasks() : request.owned
         let next = draft.group.next(for: member, owned: owned)
         if next != member || before == nil { draft.add(StreamsRecords.current(id, next)) }
@@ -91,8 +92,8 @@ extension GroupShard {
         return next
     }
 
-    /// The group that a heartbeat is for; a member that joins may begin it, or take over the name and the offsets of an
-    /// empty group of the classic protocol.
+    /// Returns a draft of the heartbeat's group. A joining member may create the group, or convert an empty classic
+    /// group and keep its offsets.
     private func streamsDraft(
         for request: StreamsHeartbeat
     ) throws(ConsumerFault) -> StreamsDraft {
@@ -112,8 +113,8 @@ extension GroupShard {
         return StreamsDraft(StreamsGroup(id: id))
     }
 
-    /// Checks that the member may be who it says. Returns whether it takes the place of a static member that is away,
-    /// which `draft` then has handed over.
+    /// Validates the member's ID, instance ID and epoch. Returns true if it replaces a static member that left
+    /// temporarily, whose state `draft` then transfers.
     private func admit(
         _ request: StreamsHeartbeat, _ draft: inout StreamsDraft, _ turn: Turn
     ) throws(ConsumerFault) -> Bool {
@@ -150,10 +151,11 @@ extension GroupShard {
         return false
     }
 
-    // MARK: Targets
+    // MARK: Target assignment
 
-    /// Makes the target of the present epoch if there is none yet, nothing is to be waited for and the last one is old
-    /// enough, or gives nobody anything; if not, the shard is woken when it is (KIP-1263).
+    /// Computes the target assignment for the current epoch if it is missing and due; otherwise sets a timer
+    /// (KIP-1263). It is due once the initial delay and the assignment interval have elapsed. The interval does not
+    /// apply if the previous target assigned no tasks.
     func retargetIfDue(_ draft: inout StreamsDraft, _ plan: TopologyPlan, _ turn: inout Turn) {
         let group = draft.group
         guard group.epoch > group.targetEpoch else { return }
@@ -228,7 +230,7 @@ extension GroupShard {
             then: .reply(ticket, .streams(reply)))
     }
 
-    /// A member is taken out, and its tasks are given to others.
+    /// Removes a member and bumps the group epoch so that its tasks are reassigned.
     mutating func remove(
         _ member: StreamsMember, from group: StreamsGroup, _ cause: Rebalance.Cause,
         then: GroupWrite = .nothing, _ turn: inout Turn
@@ -249,7 +251,7 @@ extension GroupShard {
         streams.groups[group]?.topics ?? []
     }
 
-    /// StreamsGroupDescribe: a streams group; nil if there is none of that name.
+    /// Describes a streams group for StreamsGroupDescribe. Returns nil if no streams group has this ID.
     public func describeStreams(_ group: Identifier) -> StreamsDescription? {
         streams.groups[group].map { StreamsDescription($0, image) }
     }

@@ -1,7 +1,7 @@
 internal import Metadata
 internal import Model
 
-/// What members of streams groups are told.
+/// Construction of StreamsGroupHeartbeat responses.
 extension GroupShard {
     func reply(
         to request: StreamsHeartbeat, _ before: StreamsMember?, _ member: StreamsMember,
@@ -15,7 +15,7 @@ extension GroupShard {
         reply.acceptableLag = turn.settings.streams.acceptableLag
         reply.statuses = statuses(of: group, member, plan, turn)
         reply.missingTopics = plan.missing
-        // Who has missed our last answer says the epoch before, or what it has.
+        // An older epoch or different owned tasks indicate that the member missed the last response.
         let hasMissedAnswer =
             before.map { request.epoch < $0.epoch } ?? false
             || request.owned.map { $0 != member.assigned } ?? false
@@ -57,13 +57,13 @@ extension GroupShard {
         return statuses
     }
 
-    /// When a member is to come back: as soon as its target is made, its tasks may be free, or the topics are there
-    /// that the group needs, if it waits for any of that.
+    /// Returns the heartbeat interval for the response. The interval is shortened while the member waits for a new
+    /// target assignment, for tasks that others must revoke, or for internal topics to be created.
     private func interval(
         of group: StreamsGroup, _ member: StreamsMember, _ plan: TopologyPlan, _ turn: Turn
     ) -> Duration {
         let heartbeat = streamsTimes(of: group.id).heartbeat
-        // The application fails if it hears twice, an interval apart, that there is nothing to read.
+        // Keep the full interval: the application fails if two consecutive responses report missing source topics.
         if plan.problem?.kind == .missingSourceTopics { return heartbeat }
         if group.epoch > group.targetEpoch {
             return min(heartbeat, timeToTarget(of: group, turn) + Self.targetSlack)

@@ -1,14 +1,15 @@
 internal import Metadata
 internal import Model
 
-/// The time that streams groups and their members have, and what becomes of them when topics change.
+/// Timeouts of streams groups and their members, and the handling of topic metadata changes.
 extension GroupShard {
-    /// A group's own times, or the broker's.
+    /// Returns the group's timing settings: its own overrides, or else the broker defaults.
     func streamsTimes(of group: Identifier) -> MemberTimes {
         MemberTimes(of: group, image, settings.streams)
     }
 
-    /// The first target of a group waits for more members, so that tasks with much state need not move at once.
+    /// Delays a group's first target assignment until more members have joined, to avoid moving stateful tasks right
+    /// after assigning them.
     mutating func delayFirstTarget(of group: Identifier, _ turn: inout Turn) {
         let own = image.config(
             "streams.initial.rebalance.delay.ms", of: ConfigResource(.group, group))
@@ -19,7 +20,7 @@ extension GroupShard {
         turn.wake(.streamsTarget(group: group), at: turn.now + delay)
     }
 
-    /// A member was heard of, and may have to give tasks up.
+    /// Renews the member's session. Starts its rebalance timeout if it must revoke tasks, or else cancels it.
     mutating func keepTime(
         of member: StreamsMember, inStreams group: Identifier, _ turn: inout Turn
     ) {
@@ -66,7 +67,7 @@ extension GroupShard {
         remove(member, from: group, .partitionsNotRevoked, &turn)
     }
 
-    /// The group has waited long enough for members, or between two targets: changes since the last one get theirs.
+    /// Computes a pending target assignment once the initial delay or the assignment interval has elapsed.
     mutating func streamsTargetDue(_ id: Identifier, _ turn: inout Turn) {
         streams.endDelay(of: id, at: turn.now)
         guard let group = streams.groups[id], let plan = streams.plan(of: id, image, at: turn.now)
@@ -78,8 +79,8 @@ extension GroupShard {
         turn.write(draft.records)
     }
 
-    /// The partition is loaded: the members' sessions begin, and the time of those who must give up tasks. What changed
-    /// without a target gets one.
+    /// Starts session and rebalance timeouts after the partition is loaded, and computes any pending target
+    /// assignments.
     mutating func streamsLoaded(_ turn: inout Turn) {
         streams.loaded()
         for id in streams.ids {
@@ -90,7 +91,7 @@ extension GroupShard {
         }
     }
 
-    /// The metadata has changed: topics of a topology may be there now, or have more partitions.
+    /// Updates streams groups after a metadata change, which may have created a topology's topics or added partitions.
     mutating func refreshStreams(topics: [Identifier]?, _ turn: inout Turn) {
         for id in streams.ids {
             guard let group = streams.groups[id],
@@ -102,7 +103,7 @@ extension GroupShard {
                     || group.hash(of: image) != group.metadataHash
             else { continue }
             streams.refresh(id)
-            // If it cannot be written now, the next heartbeat tries again.
+            // The group is marked stale so that the next heartbeat retries if this write fails.
             var draft = StreamsDraft(group)
             draft.bump(plan, image, StreamsChoices(of: id, image, turn.settings.streams))
             streams.open.opened(id, .topicsChanged, "", turn)

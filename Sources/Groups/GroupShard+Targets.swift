@@ -1,26 +1,26 @@
 public import Model
 
-/// Targets of large groups are made away from the loop (KIP-1263), one at a time for each group.
+/// Computation of large target assignments off the event loop (KIP-1263), at most one at a time per group.
 ///
-/// The group may change meanwhile. A target belongs to the epoch it was made for, so it is taken all the same: who
-/// has left gets nothing, who has come since waits for the next one, which is due `assignmentInterval` later. If
-/// targets that were overtaken were thrown away, a group that never rests would never get one.
+/// The group may change during the computation. The result is still applied, as the target of the epoch it was computed
+/// for. Members that left get nothing, and new members wait for the next target, which is due `assignmentInterval`
+/// later. Discarding outdated results would starve a group that changes constantly.
 extension GroupShard {
-    /// The household comes to make the target of a group: what it takes; nil if there is nothing to do, or if
-    /// one is being made.
+    /// Returns the task that computes a group's target assignment. Returns nil if the target is up to date or a
+    /// computation is already in flight.
     public mutating func beginTarget(of group: Identifier) -> TargetTask? {
         consumers.beginTarget(of: group, image, settings)
             ?? streams.beginTarget(of: group, image, settings.streams)
     }
 
-    /// There is no room for the work. The next heartbeat of a member asks again.
+    /// Cancels a task that the driver had no capacity to run. The next heartbeat of a member requests it again.
     public mutating func targetRefused(_ task: TargetTask) {
-        // The name is of one kind of group only.
+        // A group ID belongs to only one group type, so at most one of these calls has an effect.
         _ = consumers.making.end(task.group, task.number)
         _ = streams.making.end(task.group, task.number)
     }
 
-    /// A target is made. It is dropped if its group has ended since, or got a newer one.
+    /// Applies a computed target assignment. It is discarded if the group was deleted or has a newer target.
     public mutating func targetMade(
         _ target: GroupTarget, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -38,12 +38,13 @@ extension GroupShard {
         else { return }
         var draft = ConsumerDraft(group)
         if group.isAnyone(in: target) { draft.take(target, turn) }
-        // What has changed meanwhile has its turn; at once if nobody is left of those it was made for.
+        // Schedule a target for changes made during the computation. If all members it covered have left, the result
+        // was skipped and the next computation starts immediately.
         draft.retargetIfDue(image, &turn)
         guard !draft.records.isEmpty else { return }
         finishIfStable(draft.group, "", &turn)
-        // In several batches if need be: the record of the epoch is the last, and until it is there the members go by
-        // the target before; a coordinator that finds half of it makes another.
+        // The write may span several batches. The target epoch record comes last, and members follow the previous
+        // target until it is written. A coordinator that loads a partial write computes a new target.
         write(draft.records, &turn)
     }
 

@@ -2,7 +2,7 @@ public import Coordination
 internal import InternalRecords
 public import Model
 
-/// Who commits offsets in a transaction.
+/// The ID and epoch of a producer that commits offsets in a transaction.
 public struct OffsetProducer: Equatable, Sendable {
     public let id: ProducerID
     public let epoch: Int16
@@ -13,10 +13,10 @@ public struct OffsetProducer: Equatable, Sendable {
     }
 }
 
-/// Offsets that are committed with a transaction (KIP-98, 447): they are written as a part of it, and count when the
-/// marker of its end says so.
+/// Transactional offset commits (KIP-98, KIP-447). The offsets are written as part of the producer's transaction and
+/// take effect when its commit marker is written.
 extension GroupShard {
-    /// TxnOffsetCommit.
+    /// Handles a TxnOffsetCommit request.
     public mutating func commit(
         _ request: OffsetCommit, by producer: OffsetProducer, _ ticket: Ticket, now: Instant,
         time: Timestamp
@@ -39,8 +39,8 @@ extension GroupShard {
         }
     }
 
-    /// Whether a commit comes from who may make it; nil if it does. A producer may leave out which member it commits
-    /// for; what it tells is checked (KIP-447).
+    /// Validates the committer's membership and returns the error, or nil if the commit is allowed. A producer may omit
+    /// the member ID and generation; if it sends them, they are checked (KIP-447).
     private func fault(ofTransactional request: OffsetCommit) -> ErrorCode? {
         let claim = request.claim
         if request.groupID.isEmpty { return .invalidGroupId }
@@ -59,14 +59,14 @@ extension GroupShard {
         return fault == .staleMemberEpoch ? .illegalGeneration : fault
     }
 
-    /// The marker of a transaction's end is in the log. Returns the groups that it had offsets of, in the order of
-    /// their names.
+    /// Applies a transaction marker: commits or discards the producer's pending offsets. Returns the sorted IDs of the
+    /// affected groups.
     @discardableResult
     public mutating func transactionEnded(_ producer: ProducerID, isCommit: Bool) -> [Identifier] {
         offsets.ended(producer, isCommit: isCommit)
     }
 
-    /// Whether a transaction that goes on may change where a group stands in a partition.
+    /// Returns true if an open transaction has a pending offset commit for this group and partition.
     public func isUnstable(_ group: Identifier, _ topic: Identifier, _ partition: Int32) -> Bool {
         offsets.isPending(group, topic, partition)
     }

@@ -3,16 +3,18 @@ public import InternalRecords
 public import Metadata
 public import Model
 
-/// The groups and committed offsets of one partition of `__consumer_offsets`.
+/// The state machine for the groups and committed offsets of one `__consumer_offsets` partition. Kafka's equivalent is
+/// `GroupCoordinatorShard`.
 ///
-/// A method for each event returns what is to be done, in order. Nothing here reads a clock or waits: `now` comes
-/// with the event, `nextDeadline` says when `timePassed` wants to be called.
+/// Each event has a method that returns the effects to perform, in order. The shard never reads a clock or blocks. The
+/// driver passes `now` with each event and calls `timePassed` at `nextDeadline`.
 ///
-/// Offsets and consumer groups change by replay alone: the household appends a write's records and tells of them by
-/// `appended`, in the same turn. Classic groups live in memory (see `ClassicGroup`), so their records count when
-/// the partition is loaded, and when they end a group.
+/// Offsets and consumer groups change only by replay: the driver appends a write's records and passes them to
+/// `appended` before it handles another event. Classic groups change directly in memory (see `ClassicGroup`), so their
+/// records are replayed only to load, create or delete a group.
 public struct GroupShard: Sendable {
-    /// Groups of one partition. Nobody has as many; it keeps made-up names from filling the memory.
+    /// The maximum number of groups in one shard. It is far above normal use, and stops clients from exhausting memory
+    /// with arbitrary group IDs.
     public var groupsMax = 200_000
 
     public var settings: GroupSettings
@@ -20,7 +22,7 @@ public struct GroupShard: Sendable {
     var consumers = ConsumerGroups()
     var shares = ShareGroups()
     var streams = StreamsGroups()
-    /// The topics that consumers may subscribe to, as the household last said.
+    /// The latest metadata image that the driver provided. Subscriptions are resolved against it.
     public var image = MetadataImage()
     var offsets = OffsetTable()
     private var histories: [Identifier: RebalanceHistory] = [:]
@@ -32,9 +34,9 @@ public struct GroupShard: Sendable {
         random = PRNG(seed: seed)
     }
 
-    // MARK: What is stored
+    // MARK: Loading and replay
 
-    /// A record of the log, while the partition is loaded; `transaction` is whose it is, if it is of one.
+    /// Replays a record while the partition loads. `transaction` is the producer ID if the record is transactional.
     public mutating func load(_ record: GroupRecord, in transaction: ProducerID? = nil) {
         switch record {
         case .classicGroup(let key, let value):
@@ -43,7 +45,7 @@ public struct GroupShard: Sendable {
         }
     }
 
-    /// The household has appended what the shard wrote.
+    /// Replays records that the driver has just appended for a write effect.
     public mutating func appended(
         _ records: [GroupRecord], by producer: OffsetProducer? = nil
     ) {
@@ -54,7 +56,7 @@ public struct GroupShard: Sendable {
         }
     }
 
-    /// The last rebalances of a group, oldest first.
+    /// Returns the most recent rebalances of a group, oldest first.
     public func history(of group: Identifier) -> [Rebalance] { histories[group]?.rebalances ?? [] }
 
     private mutating func replay(_ record: GroupRecord, in transaction: ProducerID?) {
@@ -62,7 +64,8 @@ public struct GroupShard: Sendable {
         case .offset(let key, let value):
             offsets.replay(key, value, in: transaction)
         case .classicGroup(let key, let value):
-            // A living group is ahead of its record; one that was a consumer group begins with it.
+            // An in-memory classic group is newer than its record, so replay only deletes a group or creates one that
+            // was downgraded from a consumer group.
             if value == nil || classic[key.group] == nil {
                 classic[key.group] = value.map { ClassicGroup(key, $0) }
             }
@@ -76,7 +79,7 @@ public struct GroupShard: Sendable {
         }
     }
 
-    /// The partition is loaded: sessions begin, and offsets grow old.
+    /// Finishes loading: starts member sessions and the timers for offset expiration and regex refresh.
     public mutating func loaded(now: Instant, time: Timestamp) -> [GroupEffect] {
         handle(now, time) { shard, turn in
             for id in shard.classic.keys.sorted() { shard.classic[id]?.loaded(&turn) }
@@ -88,9 +91,9 @@ public struct GroupShard: Sendable {
         }
     }
 
-    // MARK: What became of writes
+    // MARK: Write completion
 
-    /// A write is committed.
+    /// Runs the follow-up action of a write that has been committed.
     public mutating func committed(
         _ write: GroupWrite, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -108,7 +111,7 @@ public struct GroupShard: Sendable {
         }
     }
 
-    /// A write was not appended, or nobody knows whether it will be committed.
+    /// Handles a write that could not be appended, or whose commit outcome is unknown.
     public mutating func failed(
         _ write: GroupWrite, _ error: ErrorCode, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
@@ -127,13 +130,13 @@ public struct GroupShard: Sendable {
         }
     }
 
-    // MARK: Time
+    // MARK: Timers
 
-    /// When the shard wants to be called.
+    /// The time at which the driver must next call `timePassed`, or nil if no timer is set.
     public var nextDeadline: Instant? { deadlines.next }
 
-    /// Deadlines may have come up. Those behind the first that makes a write come up again, at once: what they decide
-    /// rests on what it wrote, which is not there before it is appended.
+    /// Fires expired timers, stopping after the first one that writes records. The remaining timers stay due and fire
+    /// in the next call, because they must see the state after those records are appended.
     public mutating func timePassed(now: Instant, time: Timestamp) -> [GroupEffect] {
         handle(now, time) { shard, turn in
             while !turn.hasWritten, let due = shard.deadlines.next,
@@ -174,7 +177,7 @@ public struct GroupShard: Sendable {
         }
     }
 
-    /// Runs one event.
+    /// Runs `body` with a new `Turn`, stores its timers and completed rebalances, and returns its effects.
     mutating func handle(
         _ now: Instant, _ time: Timestamp, _ body: (inout GroupShard, inout Turn) -> Void
     ) -> [GroupEffect] {

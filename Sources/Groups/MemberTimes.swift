@@ -1,24 +1,24 @@
 internal import Metadata
 internal import Model
 
-/// What a broker says of the times of one kind of group.
+/// The broker's timing settings for one group type.
 protocol TimeSettings {
-    /// How the names of a group's own settings begin.
+    /// The prefix of this group type's configuration keys, such as `consumer`.
     static var kind: String { get }
     var session: Duration { get set }
     var heartbeat: Duration { get set }
     var assignmentInterval: Duration { get set }
-    /// What a group may set these to for itself; what it has set before counts as the nearest bound.
+    /// The allowed ranges for per-group overrides. An existing override outside its range is clamped.
     var sessionBounds: ClosedRange<Duration> { get set }
     var heartbeatBounds: ClosedRange<Duration> { get set }
     var assignmentBounds: ClosedRange<Duration> { get set }
 }
 
-/// What a group has set for itself, within the broker's bounds, or else what the broker says.
+/// The effective timing settings of a group: its overrides clamped to the broker's bounds, or the broker defaults.
 struct MemberTimes {
     let session: Duration
     let heartbeat: Duration
-    /// Between two targets.
+    /// The minimum time between two target assignments.
     let assignmentInterval: Duration
 
     init<Settings: TimeSettings>(
@@ -38,7 +38,7 @@ struct MemberTimes {
             ?? settings.assignmentInterval
     }
 
-    /// How long the next target has to wait when the last one was made at `last`.
+    /// Returns the time until the next target assignment is allowed, given that the last was computed at `last`.
     func timeToTarget(after last: Timestamp?, at time: Timestamp) -> Duration {
         guard let last, last <= time else { return .zero }
         return max(assignmentInterval - (time - last), .zero)

@@ -1,8 +1,8 @@
 public import Model
 
-/// A rebalance that has ended: why it began, how long it took, and whom the group waited for.
+/// A summary of a completed rebalance: its cause, its duration, and the member that the group waited for.
 public struct Rebalance: Equatable, Sendable {
-    /// Why a group shares its partitions out anew.
+    /// The event that triggered a rebalance.
     public enum Cause: Equatable, Sendable {
         case memberJoined
         case memberRejoined
@@ -18,7 +18,7 @@ public struct Rebalance: Equatable, Sendable {
         case protocolChanged
         case partitionsNotRevoked
 
-        /// For people.
+        /// A human-readable description of the cause.
         public var text: String {
             switch self {
             case .memberJoined: "a member joined"
@@ -39,22 +39,22 @@ public struct Rebalance: Equatable, Sendable {
     }
 
     public let cause: Cause
-    /// Who caused it, as far as it was a member; empty otherwise.
+    /// The ID of the member that triggered the rebalance, or empty if no member did.
     public let member: Identifier
-    /// When it began.
+    /// The wall-clock time at which the rebalance started.
     public let began: Timestamp
     public let took: Duration
-    /// The member that the others waited for last; empty if nobody waited.
+    /// The ID of the last member that the group waited for, or empty if the group did not wait.
     public let waitedFor: Identifier
-    /// Whether `waitedFor` never came, and was removed.
+    /// True if the member in `waitedFor` timed out and was removed.
     public let hasTimedOut: Bool
-    /// The generation, or the group epoch, that it led to.
+    /// The resulting generation or group epoch.
     public let generation: Int32
-    /// Members afterwards.
+    /// The number of members after the rebalance.
     public let members: Int
 }
 
-/// A rebalance that goes on.
+/// A rebalance in progress.
 struct OpenRebalance: Equatable, Sendable {
     let cause: Rebalance.Cause
     let member: Identifier
@@ -77,14 +77,15 @@ struct OpenRebalance: Equatable, Sendable {
     }
 }
 
-/// The rebalances that go on, of groups whose members walk to their targets by themselves. Not stored.
+/// The rebalances in progress for groups whose members reconcile independently. Kept in memory only.
 struct OpenRebalances: Sendable {
     private var open: [Identifier: OpenRebalance] = [:]
 
     func isOpen(_ group: Identifier) -> Bool { open[group] != nil }
     mutating func forget(_ group: Identifier) { open[group] = nil }
 
-    /// A rebalance begins, unless one goes on: then a member that is removed for its silence is whom it waited for.
+    /// Starts tracking a rebalance. If one is already in progress and the cause is a timeout, records `member` as the
+    /// member that the group waited for.
     mutating func opened(
         _ group: Identifier, _ cause: Rebalance.Cause, _ member: Identifier, _ turn: Turn
     ) {
@@ -97,7 +98,7 @@ struct OpenRebalances: Sendable {
         open[group]?.hasTimedOut = true
     }
 
-    /// Every member has what it is to have; `last` is who got there last.
+    /// Ends a group's rebalance and returns its summary. `last` is the last member to reach its target assignment.
     mutating func closed(
         _ group: Identifier, generation: Int32, members: Int, _ last: Identifier, _ turn: Turn
     ) -> Rebalance? {
@@ -107,9 +108,9 @@ struct OpenRebalances: Sendable {
     }
 }
 
-/// The last rebalances of a group, oldest first.
+/// The most recent rebalances of a group, oldest first.
 public struct RebalanceHistory: Equatable, Sendable {
-    /// Rebalances kept for each group.
+    /// The maximum number of rebalances kept per group.
     public static let countMax = 32
 
     public private(set) var rebalances: [Rebalance] = []

@@ -2,10 +2,10 @@ internal import Coordination
 internal import InternalRecords
 internal import Model
 
-/// What one event of the shard is handled with: the time, the settings, and where effects gather.
+/// The context for handling one shard event. It provides the time and settings, and collects effects and timers.
 struct Turn {
     let now: Instant
-    /// For what is stored or shown.
+    /// The wall-clock time, used for timestamps that are stored or displayed.
     let time: Timestamp
     let settings: GroupSettings
     var random: PRNG
@@ -23,7 +23,7 @@ struct Turn {
         effects.append(.reply(ticket, reply))
     }
 
-    /// Whether something is to be appended that the shard does not know yet.
+    /// True if this event produced a write, whose records the shard has not replayed yet.
     private(set) var hasWritten = false
 
     mutating func write(
@@ -43,10 +43,10 @@ struct Turn {
         effects.append(.rebalanced(group: group, rebalance))
     }
 
-    /// Asks to be called about `subject`.
+    /// Sets a timer for `subject`.
     mutating func wake(_ subject: GroupTimer, at due: Instant) { timers.append((due, subject)) }
 
-    /// A member id that nobody has: what it begins with is for people to read.
+    /// Generates a unique member ID from a human-readable prefix and a random UUID.
     ///
     /// The prefix is truncated if necessary, so that the id fits in a protocol string.
     mutating func memberID(after prefix: Identifier) -> Identifier {
@@ -56,40 +56,40 @@ struct Turn {
     }
 }
 
-/// What the shard wants to be called about. A deadline that has moved since is noted beside its subject.
+/// A timer of the shard. Timers are never cancelled, so each handler checks the current deadline when one fires.
 enum GroupTimer: Hashable, Sendable {
-    /// A classic group has waited long enough for members to join again.
+    /// The timeout for a classic group's join phase.
     case join(group: Identifier)
-    /// A classic group has waited long enough for its members to ask for their assignments.
+    /// The timeout for a classic group's members to send SyncGroup.
     case sync(group: Identifier)
-    /// A member of a classic group has been silent for its session.
+    /// The session timeout of a classic group member.
     case session(group: Identifier, member: Identifier)
-    /// Somebody was given a member id and did not come back with it.
+    /// The timeout for a pending member to rejoin with its assigned ID (KIP-394).
     case pending(group: Identifier, member: Identifier)
-    /// A member of a consumer group has been silent for its session.
+    /// The session timeout of a consumer group member.
     case consumerSession(group: Identifier, member: Identifier)
-    /// A member of a consumer group has had its time to do what it was told.
+    /// The rebalance timeout of a consumer group member that must revoke partitions, sync or rejoin.
     case consumerTask(group: Identifier, member: Identifier)
-    /// The last target of a consumer group is old enough for another.
+    /// The end of a consumer group's assignment interval.
     case consumerTarget(group: Identifier)
-    /// A member of a share group has been silent for its session.
+    /// The session timeout of a share group member.
     case shareSession(group: Identifier, member: Identifier)
-    /// The last target of a share group is old enough for another.
+    /// The end of a share group's assignment interval.
     case shareTarget(group: Identifier)
-    /// A member of a streams group has been silent for its session.
+    /// The session timeout of a streams group member.
     case streamsSession(group: Identifier, member: Identifier)
-    /// A member of a streams group has had its time to give tasks up.
+    /// The rebalance timeout of a streams group member that must revoke tasks.
     case streamsTask(group: Identifier, member: Identifier)
-    /// The last target of a streams group is old enough for another, or its first one has waited for members.
+    /// The end of a streams group's assignment interval or initial rebalance delay.
     case streamsTarget(group: Identifier)
-    /// Subscriptions by pattern are matched anew.
+    /// The periodic refresh of regex subscriptions.
     case patterns
-    /// Offsets that nobody needs any more are looked for.
+    /// The periodic check for expired offsets.
     case expiry
 }
 
 extension UUID {
-    /// As Java shows it: 36 characters, 8-4-4-4-12.
+    /// The UUID in the format of Java's `UUID.toString()`: 36 characters, grouped 8-4-4-4-12.
     var hexText: String {
         let digits = [high, low].flatMap { half in
             (0..<16).map { half >> UInt64(60 - 4 * $0) & 0xf }

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Wire
 
-/// How coordinators frame their records: a key stands behind the int16 of its type, a value behind the int16 of its
+/// The framing of coordinator records. A key is prefixed with its int16 record type, and a value with its int16
 /// version.
 enum Framed {
     static func read<Value: RecordMessage>(

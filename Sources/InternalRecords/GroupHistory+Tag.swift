@@ -1,28 +1,29 @@
 public import Bytes
 public import Wire
 
-/// Why a group rebalanced, in the answers to DescribeGroups and ConsumerGroupDescribe (decision 0017).
+/// The tagged field that carries a group's rebalance history in DescribeGroups and ConsumerGroupDescribe responses
+/// (decision 0017).
 extension GroupHistory {
-    /// The tagged field, far above those that Kafka will use: empty in a request that asks for the history, and
-    /// with it in each described group of the answer.
+    /// The tag number, chosen far above those that Kafka will use. The field is empty in a request, and contains the
+    /// history in each described group of the response.
     public static let tag: UInt32 = 0x4d4c
 
-    /// The field of a request that asks for it.
+    /// The empty tagged field that requests the history.
     public static var question: RawTaggedField { RawTaggedField(tag: tag, data: .empty) }
 
-    /// Whether a request's tagged fields ask for it.
+    /// Returns true if a request's tagged fields request the history.
     public static func isAsked(by fields: [RawTaggedField]) -> Bool {
         fields.contains { $0.tag == tag }
     }
 
-    /// The history among a described group's tagged fields; nil if there is none.
+    /// Decodes the history from a described group's tagged fields. Returns nil if the field is absent.
     public init?(in fields: [RawTaggedField]) throws(DecodeError) {
         guard let field = fields.first(where: { $0.tag == Self.tag }) else { return nil }
         var reader = ByteReader(field.data)
         try self.init(from: &reader, version: 0)
     }
 
-    /// The history as a described group's tagged field.
+    /// Encodes the history as a tagged field for a described group.
     public func field() throws(EncodeError) -> RawTaggedField {
         var writer = ByteWriter(capacity: 256)
         try encode(to: &writer, version: 0)

@@ -2,7 +2,7 @@ public import Bytes
 public import Model
 public import Wire
 
-/// A record of `__consumer_offsets`: what a group coordinator stores. A missing value is a tombstone.
+/// A group coordinator record in `__consumer_offsets`. A nil value is a tombstone.
 public enum GroupRecord: Equatable, Sendable {
     case offset(OffsetCommitKey, OffsetCommitValue?)
     case classicGroup(GroupMetadataKey, GroupMetadataValue?)
@@ -23,12 +23,12 @@ public enum GroupRecord: Equatable, Sendable {
 }
 
 extension GroupRecord {
-    /// Reads a record; nil for a type that this build does not know, which is to be passed over.
+    /// Decodes a record. Returns nil for an unknown record type, which the caller should skip.
     public init?(key: SharedBytes, value: SharedBytes?) throws(DecodeError) {
         var reader = ByteReader(key)
         let type = try reader.int16()
         switch type {
-        // Type 0 is what brokers before 0.9 wrote: the same fields.
+        // Brokers before 0.9 wrote type 0, which has the same fields as type 1.
         case 0, 1: self = .offset(try .init(from: &reader, version: 0), try Framed.read(value))
         case 2: self = .classicGroup(try .init(from: &reader, version: 0), try Framed.read(value))
         case 3: self = .consumerGroup(try .init(from: &reader, version: 0), try Framed.read(value))
@@ -53,11 +53,11 @@ extension GroupRecord {
         }
     }
 
-    /// Key and value as they stand in the log.
+    /// Encodes the key and value as they are stored in the log.
     public func framed() throws(EncodeError) -> (key: SharedBytes, value: SharedBytes?) {
         switch self {
         case .offset(let key, let value):
-            // Only version 1 has a time of expiry of its own; from 4 on the topic's id is kept.
+            // Only version 1 has a per-offset expiry timestamp. Version 4 adds the topic ID.
             let version: Int16 = value.map { $0.expireTimestamp >= 0 ? 1 : 4 } ?? 4
             return try (Framed.key(key), Framed.value(value, version))
         case .classicGroup(let key, let value): return try (Framed.key(key), Framed.value(value, 3))
@@ -80,7 +80,7 @@ extension GroupRecord {
         }
     }
 
-    /// The group that the record is about.
+    /// The ID of the group that the record belongs to.
     public var groupID: Identifier {
         switch self {
         case .offset(let key, _): key.group

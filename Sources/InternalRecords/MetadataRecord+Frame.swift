@@ -1,13 +1,13 @@
 public import Bytes
 public import Wire
 
-/// A metadata record stands in its log's batches as a value without key: unsigned varint frame
-/// version, unsigned varint record type, unsigned varint version, body.
+/// The framing of metadata records. A record has no key. Its value consists of the frame version, record type and
+/// record version, each an unsigned varint, followed by the body.
 extension MetadataRecord {
-    /// The only frame version there is.
+    /// The only defined frame version.
     public static let frameVersion: UInt32 = 1
 
-    /// Reads a framed record. Bytes behind it are an error: a record is never longer than it says.
+    /// Decodes a framed record. Throws if bytes remain after the body.
     public init(framed: SharedBytes) throws(DecodeError) {
         var reader = ByteReader(framed)
         guard try reader.unsignedVarint() == Self.frameVersion else {
@@ -28,12 +28,12 @@ extension MetadataRecord {
         return value
     }
 
-    /// The record with its frame, at its default version.
+    /// Encodes the framed record at its default version.
     public func framed() throws(EncodeError) -> SharedBytes {
         try framed(version: defaultVersion)
     }
 
-    /// The record with its frame.
+    /// Encodes the framed record at `version`.
     public func framed(version: Int16) throws(EncodeError) -> SharedBytes {
         guard validVersions.contains(version) else { throw .unsupportedVersion(version) }
         var writer = ByteWriter(capacity: 128)
@@ -44,7 +44,6 @@ extension MetadataRecord {
         return writer.finish()
     }
 
-    /// The version that a cluster at metadata.version 30 (4.3-IV0) writes: the highest of each
-    /// record.
+    /// The record's highest version, which is the one that a cluster at metadata.version 30 (4.3-IV0) writes.
     public var defaultVersion: Int16 { validVersions.upperBound }
 }

@@ -2,19 +2,20 @@ internal import Bytes
 public import Model
 internal import Wire
 
-/// What a coordinator stores of a share group (KIP-932). A missing value is a tombstone.
+/// A group coordinator record for a share group (KIP-932). A nil value is a tombstone.
 public enum ShareGroupRecord: Equatable, Sendable {
     case member(ShareGroupMemberMetadataKey, ShareGroupMemberMetadataValue?)
     case group(ShareGroupMetadataKey, ShareGroupMetadataValue?)
     case target(ShareGroupTargetAssignmentMetadataKey, ShareGroupTargetAssignmentMetadataValue?)
     case targetMember(ShareGroupTargetAssignmentMemberKey, ShareGroupTargetAssignmentMemberValue?)
     case current(ShareGroupCurrentMemberAssignmentKey, ShareGroupCurrentMemberAssignmentValue?)
-    /// Of which partitions the share coordinators keep a state for the group.
+    /// The partitions for which the share coordinators keep state for the group.
     case states(ShareGroupStatePartitionMetadataKey, ShareGroupStatePartitionMetadataValue?)
 }
 
 extension ShareGroupRecord {
-    /// Reads a record of `type`, whose key goes on in `reader`; nil for a type of another kind of group.
+    /// Decodes a record of `type`. `reader` is positioned after the key's type prefix. Returns nil if `type` is not a
+    /// share group record type.
     init?(
         type: Int16, key reader: inout ByteReader, value: SharedBytes?
     ) throws(DecodeError) {
@@ -29,7 +30,7 @@ extension ShareGroupRecord {
         }
     }
 
-    /// Key and value as they stand in the log.
+    /// Encodes the key and value as they are stored in the log.
     func framed() throws(EncodeError) -> (key: SharedBytes, value: SharedBytes?) {
         switch self {
         case .member(let key, let value): try (Framed.key(key), Framed.value(value, 0))
@@ -41,7 +42,7 @@ extension ShareGroupRecord {
         }
     }
 
-    /// The group that the record is about.
+    /// The ID of the group that the record belongs to.
     public var groupID: Identifier {
         switch self {
         case .member(let key, _): key.groupID

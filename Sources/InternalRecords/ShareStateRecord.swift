@@ -2,14 +2,14 @@ public import Bytes
 public import Model
 public import Wire
 
-/// A record of `__share_group_state`: how far the delivery of a partition to a share group has come (KIP-932).
+/// A record in `__share_group_state`, which stores the delivery state of a share partition (KIP-932).
 public struct ShareStateRecord: Equatable, Sendable {
     public enum Content: Equatable, Sendable {
-        /// All that is known.
+        /// The complete state.
         case snapshot(ShareSnapshotValue)
-        /// What has changed since the snapshot.
+        /// An incremental change since the last snapshot.
         case update(ShareUpdateValue)
-        /// Nothing is known any more.
+        /// The deletion of the state.
         case tombstone
     }
 
@@ -23,7 +23,8 @@ public struct ShareStateRecord: Equatable, Sendable {
         self.content = content
     }
 
-    /// Reads a record; nil for a type that this build does not know, which is to be passed over.
+    /// Decodes a record. Returns nil for an unknown record type or an update without a value, which the caller should
+    /// skip.
     public init?(key: SharedBytes, value: SharedBytes?) throws(DecodeError) {
         var reader = ByteReader(key)
         switch try reader.int16() {
@@ -45,7 +46,7 @@ public struct ShareStateRecord: Equatable, Sendable {
         }
     }
 
-    /// Key and value as they stand in the log.
+    /// Encodes the key and value as they are stored in the log.
     public func framed() throws(EncodeError) -> (key: SharedBytes, value: SharedBytes?) {
         let (topic, number) = (partition.topicID.uuid, partition.partition)
         if case .update(let value) = content {

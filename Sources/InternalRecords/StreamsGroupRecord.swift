@@ -2,7 +2,7 @@ internal import Bytes
 public import Model
 internal import Wire
 
-/// What a coordinator stores of a streams group (KIP-1071). A missing value is a tombstone.
+/// A group coordinator record for a streams group (KIP-1071). A nil value is a tombstone.
 public enum StreamsGroupRecord: Equatable, Sendable {
     case group(StreamsGroupMetadataKey, StreamsGroupMetadataValue?)
     case member(StreamsGroupMemberMetadataKey, StreamsGroupMemberMetadataValue?)
@@ -16,7 +16,8 @@ public enum StreamsGroupRecord: Equatable, Sendable {
 }
 
 extension StreamsGroupRecord {
-    /// Reads a record of `type`, whose key goes on in `reader`; nil for a type of another kind of group.
+    /// Decodes a record of `type`. `reader` is positioned after the key's type prefix. Returns nil if `type` is not a
+    /// streams group record type.
     init?(
         type: Int16, key reader: inout ByteReader, value: SharedBytes?
     ) throws(DecodeError) {
@@ -31,7 +32,7 @@ extension StreamsGroupRecord {
         }
     }
 
-    /// Key and value as they stand in the log.
+    /// Encodes the key and value as they are stored in the log.
     func framed() throws(EncodeError) -> (key: SharedBytes, value: SharedBytes?) {
         switch self {
         case .group(let key, let value): try (Framed.key(key), Framed.value(value, 0))
@@ -43,7 +44,7 @@ extension StreamsGroupRecord {
         }
     }
 
-    /// The group that the record is about.
+    /// The ID of the group that the record belongs to.
     public var groupID: Identifier {
         switch self {
         case .group(let key, _): key.groupID
@@ -55,7 +56,7 @@ extension StreamsGroupRecord {
         }
     }
 
-    /// Whether it says something of a group that exists, and does not take something back.
+    /// True unless the record is a tombstone.
     public var hasValue: Bool {
         switch self {
         case .group(_, let value): value != nil

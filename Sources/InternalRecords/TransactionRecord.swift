@@ -2,7 +2,8 @@ public import Bytes
 public import Model
 public import Wire
 
-/// A record of `__transaction_state`: what a coordinator knows of a transactional id. A missing value is a tombstone.
+/// A record in `__transaction_state`, which stores the coordinator's state for a transactional ID. A nil value is a
+/// tombstone.
 public struct TransactionRecord: Equatable, Sendable {
     public var id: Identifier
     public var value: TransactionLogValue?
@@ -12,7 +13,7 @@ public struct TransactionRecord: Equatable, Sendable {
         self.value = value
     }
 
-    /// Reads a record; nil for a type that this build does not know, which is to be passed over.
+    /// Decodes a record. Returns nil for an unknown record type, which the caller should skip.
     public init?(key: SharedBytes, value: SharedBytes?) throws(DecodeError) {
         var reader = ByteReader(key)
         guard try reader.int16() == TransactionLogKey.recordType else { return nil }
@@ -20,7 +21,7 @@ public struct TransactionRecord: Equatable, Sendable {
         self.value = try Framed.read(value)
     }
 
-    /// Key and value as they stand in the log; `version` is the value's.
+    /// Encodes the key and value as they are stored in the log. `version` is the version of the value.
     public func framed(
         version: Int16
     ) throws(EncodeError) -> (key: SharedBytes, value: SharedBytes?) {

@@ -1,65 +1,65 @@
 internal import Model
 
-/// The settings of one log, from the topic's configuration (configs.md, "per topic").
+/// The settings of one log, derived from the topic configuration (Kafka's `LogConfig`).
 public struct LogConfiguration: Hashable, Sendable {
-    /// `segment.bytes`: a segment is closed before it would grow beyond this.
+    /// `segment.bytes`: the log rolls before a segment would exceed this size.
     public var segmentBytes: Int = 1 << 30
-    /// `segment.ms`: a segment is closed once its first record is this old.
+    /// `segment.ms`: the log rolls once the active segment's first record is this old.
     public var segmentAge: Duration = .hours(168)
-    /// `segment.jitter.ms`: up to this much is taken off `segmentAge`, another amount for each
-    /// segment, so that partitions made together do not roll together.
+    /// `segment.jitter.ms`: the maximum amount subtracted from `segmentAge`. It varies per segment, so that partitions
+    /// created together do not roll together.
     public var segmentJitter: Duration = .zero
     /// `index.interval.bytes`: bytes of log between two index entries.
     public var indexIntervalBytes: Int = 4096
-    /// `segment.index.bytes`: room of an offset or time index; a full one closes the segment.
+    /// `segment.index.bytes`: the maximum size of an offset or time index. The log rolls when either is full.
     public var segmentIndexBytes: Int = 10 << 20
-    /// `retention.ms`; nil keeps for ever.
+    /// `retention.ms`. Nil means no time limit.
     public var retentionAge: Duration? = .hours(168)
-    /// `retention.bytes`; nil keeps everything.
+    /// `retention.bytes`. Nil means no size limit.
     public var retentionBytes: Int64?
-    /// `max.compaction.lag.ms` where the log is compacted.
+    /// `max.compaction.lag.ms`, set only for a compacted log.
     public var compactionLagMax: Duration?
-    /// `preallocate`: a segment's blocks are reserved in full when it is begun.
+    /// `preallocate`: reserves disk blocks for the full segment size when a segment is started.
     public var preallocates = false
     /// Whether producers' sequences and transactions are tracked. Off for the metadata log.
     public var tracksProducers = true
-    /// `producer.id.expiration.ms`: how long a silent producer is remembered.
+    /// `producer.id.expiration.ms`: how long the state of an inactive producer is retained.
     public var producerExpiration: Duration = .hours(24)
-    /// Nobody else has the log, and each offset has a record: damage in the middle is not cut off when it is opened.
+    /// True if the log has no other replica and no offset gaps. Opening it then throws `hole` for corruption in the
+    /// middle, instead of truncating.
     public var isOnlyCopy = false
-    /// Whether disk blocks are reserved ahead of the writer. Costs address space on the disk, saves
-    /// half the time of a sync.
+    /// Whether disk blocks are preallocated ahead of appends. This uses extra disk space but halves the sync time.
     public var reservesAhead = true
 
     public init() {}
 }
 
-/// Sizes that bound what this room keeps in memory or reads at once.
+/// The limits on this module's memory use and read sizes.
 enum LogLimit {
     /// Index entries kept in memory before they are written to their file.
     static let pendingIndexEntries = 128
-    /// Bytes read at once when batches are walked by their headers.
+    /// The read size in bytes for scanning batch headers.
     static let headerWindow = 4 << 10
-    /// The same when much log is walked: after a start, and by timestamp.
+    /// The read size in bytes for long header scans: producer state replay and lookup by timestamp.
     static let replayWindow = 64 << 10
-    /// Bytes a batch may take when it is unpacked for a look-up by time.
+    /// The maximum decompressed size of a batch during a lookup by timestamp.
     static let unpackedBatch = 256 << 20
-    /// Bytes read at once when whole batches are checked.
+    /// The read size in bytes for verifying complete batches.
     static let scanWindow = 1 << 20
-    /// Places of the newest appends that are kept, so that readers at the tail need no index.
+    /// The number of recent batch positions that are cached, so that reads at the log end need no index lookup.
     static let recentBoundaries = 128
-    /// Places where readers stopped that are kept.
+    /// The number of positions cached per segment at which earlier reads ended.
     static let readHints = 16
-    /// The most that is reserved ahead of the writer.
+    /// The maximum number of bytes preallocated ahead of appends.
     static let reserveStepMax = 16 << 20
-    /// Segments smaller than this reserve nothing: an idle partition must stay small.
+    /// The segment size at which preallocation starts, so that idle partitions stay small.
     static let reserveFrom = 1 << 20
     /// Largest checkpoint or properties file that is read.
     static let textFile = 64 << 20
-    /// How much log below a producer snapshot is looked through for what producers may repeat: five batches of a few
-    /// producers, at the sizes that clients use.
+    /// The number of bytes scanned below a producer snapshot to restore duplicate detection. It covers five batches
+    /// each for a few producers at typical batch sizes.
     static let recallBytes = 256 << 10
-    /// A producer snapshot is written with a checkpoint after this much log without one. A restart reads what lies
-    /// above it, in each of thousands of logs.
+    /// The number of appended bytes after which a checkpoint also writes a producer snapshot. It is small because a
+    /// restart replays everything above the snapshot in each of thousands of logs.
     static let snapshotInterval = 1 << 20
 }

@@ -3,38 +3,38 @@ public import Ports
 public import ProducerState
 public import Records
 
-/// Why a log, or a file of a log directory, could not do what was asked.
+/// An error from an operation on a log or on a file in a log directory.
 public enum LogError: Error, Hashable, Sendable {
     /// An offset below the log start or above the log end (OFFSET_OUT_OF_RANGE).
     case offsetOutOfRange(asked: Offset, start: Offset, end: Offset)
-    /// Bytes from the leader that do not continue the log. Nothing was written.
+    /// Replicated batches do not start at the expected offset. Nothing was written.
     case unexpectedOffset(expected: Offset, found: Offset)
     /// A batch from an epoch older than the last one of the log. Nothing was written.
     case epochGoesBack(last: LeaderEpoch, found: LeaderEpoch)
-    /// Another replica's batch is not of the epoch in which ours was written.
+    /// A batch's leader epoch does not match the local leader epoch cache at that offset.
     case unexpectedEpoch(LeaderEpoch, at: Offset)
-    /// Bytes that are no valid batch, given to append or found in a segment.
+    /// Data passed to an append, or read from a segment, is not a valid batch.
     case corruptBatch(RecordBatchError)
-    /// The producer of the batch may not write it. Nothing was written.
+    /// The batch failed validation against the producer state. Nothing was written.
     case producer(ProducerStateError)
-    /// A batch that no segment may hold (RECORD_LIST_TOO_LARGE). Nothing was written.
+    /// The batch is too large for any segment (RECORD_LIST_TOO_LARGE). Nothing was written.
     case batchTooLarge(size: Int, limit: Int)
     /// The disk failed or is full.
     case file(FileError)
-    /// A file whose contents are not what its name promises.
+    /// A file's contents are invalid for its type.
     case corruptFile(path: String, reason: String)
-    /// A log with records of format 0 or 1, which Kafka wrote before 0.11. Its files were left as they are.
+    /// The log contains message format v0 or v1, which Kafka wrote before 0.11. Its files were not modified.
     case oldFormat(path: String)
-    /// A log that may not be cut is damaged in the middle. Its files were left as they are.
+    /// A log that has no other copy is corrupt in the middle. Its files were not modified.
     case hole(LogHole)
-    /// The directory belongs to another life of the topic (INCONSISTENT_TOPIC_ID).
+    /// The directory belongs to a different topic with the same name (INCONSISTENT_TOPIC_ID).
     case topicIDMismatch(path: String, found: TopicID, expected: TopicID)
-    /// An earlier write failed and its remains could not be cut off: nothing may be appended.
+    /// An earlier write failed and its partial data could not be truncated, so appends are rejected.
     case damagedTail(path: String)
     /// The log was closed or deleted.
     case closed
 
-    /// Whether bytes that were read are not what was written.
+    /// True if the error indicates corrupt batch data.
     public var isDamage: Bool {
         switch self {
         case .corruptBatch, .unexpectedOffset, .epochGoesBack, .unexpectedEpoch, .hole: true
@@ -44,10 +44,10 @@ public enum LogError: Error, Hashable, Sendable {
         }
     }
 
-    /// Whether the disk is merely full: nothing is lost, and the same may succeed later.
+    /// True if the disk is full. No data was lost, and a retry may succeed.
     public var isNoSpace: Bool { kind == .noSpace }
 
-    /// A file or directory was not there.
+    /// True if a file or directory does not exist.
     public var isNotFound: Bool { kind == .notFound }
 
     private var kind: FileError.Kind? {

@@ -1,12 +1,12 @@
 public import InternalRecords
 
-/// What a new cluster's log begins with.
+/// The first records in a new cluster's metadata log, like Kafka's `BootstrapMetadata`.
 public enum BootstrapRecords {
-    /// The levels a cluster formatted by this version finalizes: those whose behaviour it has. Features that
-    /// are not served yet stay at 0 (docs/decisions/0011).
+    /// The feature levels that this build finalizes when it formats a cluster. Features that it does not implement stay
+    /// at level 0 (docs/decisions/0011).
     public static let levels = levels(at: .newest)
 
-    /// The levels that go with a release: of each feature the one that became usual by then.
+    /// Returns the default level of each feature for the given `metadata.version`.
     public static func levels(
         at release: MetadataVersion
     ) -> [(name: String, level: Int16)] {
@@ -14,7 +14,7 @@ public enum BootstrapRecords {
         return [(name: FeatureName.metadataVersion, level: release.level)] + others
     }
 
-    /// From which release on Kafka finalizes a level where nothing else is asked for.
+    /// Kafka's default level for each feature, and the `metadata.version` from which that default applies.
     private static let usual: [(name: String, level: Int16, since: MetadataVersion)] = [
         (FeatureName.eligibleLeaderReplicas, 1, MetadataVersion(26)),
         (FeatureName.groupVersion, 1, MetadataVersion(22)),
@@ -26,7 +26,7 @@ public enum BootstrapRecords {
     /// The levels as records, `metadata.version` first.
     public static var standard: [MetadataRecord] { records(for: levels) }
 
-    /// Levels as records. `kraft.version` is not for this log's records: the quorum keeps it itself.
+    /// Returns a `FeatureLevelRecord` for each level. `kraft.version` is not allowed, because the Raft layer stores it.
     public static func records(for levels: [(name: String, level: Int16)]) -> [MetadataRecord] {
         levels.map { name, level in
             precondition(name != FeatureName.kraftVersion, "the quorum keeps kraft.version")
@@ -37,17 +37,17 @@ public enum BootstrapRecords {
         }
     }
 
-    /// What may be finalized: all that this build speaks, but for the mark of our own nodes.
+    /// The features that can be finalized: all supported ones except the `martlet` marker.
     public static var finalizable: [FeatureRange] {
         supported.filter { $0.name != FeatureName.martlet }
     }
 
-    /// What a node of this version speaks, to be told when it registers and in ApiVersions.
+    /// The feature ranges that this build supports, as reported in registrations and ApiVersions responses.
     public static let supported: [FeatureRange] = [
         FeatureRange(FeatureName.eligibleLeaderReplicas, 0...1),
         FeatureRange(FeatureName.groupVersion, 0...1),
         FeatureRange(FeatureName.kraftVersion, 0...1),
-        // From 0, as a node must speak the level in force, and this feature is never finalized.
+        // The range includes 0, because a node must support the current level and this feature is never finalized.
         FeatureRange(FeatureName.martlet, 0...1),
         FeatureRange(
             FeatureName.metadataVersion,

@@ -1,9 +1,9 @@
 public import Model
 
 extension [BrokerID] {
-    /// Brokers from a record's numbers.
+    /// Creates broker ids from the raw values in a record.
     public init(numbers: [Int32]) { self = numbers.map { BrokerID($0) } }
 
-    /// The numbers a record carries.
+    /// The raw values, as stored in a record.
     public var numbers: [Int32] { map(\.rawValue) }
 }

@@ -1,24 +1,24 @@
 public import Model
 
-/// A broker as it registered, and what became of it since.
+/// A broker's registration, including later changes such as fencing. Kafka's class has the same name.
 public struct BrokerRegistration: Equatable, Sendable {
     public let id: BrokerID
     /// Offset of the registration record; a later incarnation has a higher one.
     public var epoch: BrokerEpoch
-    /// One per process: tells a restart from a repeated request.
+    /// An id that is unique to each run of the process. It distinguishes a restart from a retried registration.
     public var incarnationID: UUID
     public var endpoints: [Endpoint]
     /// Sorted by name.
     public var features: [FeatureRange]
     public var rack: Identifier?
-    /// A fenced broker is in no ISR, leads nothing and is not shown to clients.
+    /// Whether the broker is fenced. A fenced broker leads no partition, leaves its ISRs and is hidden from clients.
     public var isFenced: Bool
     public var isInControlledShutdown: Bool
-    /// Directories that are online, ascending.
+    /// The online log directories, in ascending order.
     public private(set) var directories: [DirectoryID]
-    /// Directories that it registered and that went offline since, ascending: they may come back with all they hold.
+    /// The registered directories that have gone offline, in ascending order. They may return with their data intact.
     public private(set) var offlineDirectories: [DirectoryID] = []
-    /// Directories that take no new replicas (KIP-1066); nil before the broker has told.
+    /// The directories that accept no new replicas (KIP-1066), or nil until the broker has reported them.
     public var cordonedDirectories: [DirectoryID]?
 
     public init(
@@ -39,46 +39,46 @@ public struct BrokerRegistration: Equatable, Sendable {
         self.cordonedDirectories = cordonedDirectories
     }
 
-    /// May lead and may join an ISR.
+    /// Whether the broker may lead partitions and join ISRs.
     public var isActive: Bool { !isFenced && !isInControlledShutdown }
 
-    /// Whether the process is one of ours: its feature list says so (design.md §5).
+    /// Whether the broker runs Martlet rather than Apache Kafka, as indicated by its `martlet` feature.
     public var isMartlet: Bool { features.contains { $0.name == FeatureName.martlet } }
 
-    /// Whether the broker's own file lets it acknowledge what is only in its memory.
+    /// Whether the broker's static config lets it acknowledge records before they are fsynced.
     public var acknowledgesFromMemory: Bool {
         features.contains { $0.name == FeatureName.martletMemory }
     }
 
-    /// The address of a listener.
+    /// Returns the endpoint of the named listener.
     public func endpoint(of listener: String) -> Endpoint? {
         endpoints.first { $0.listener == listener }
     }
 
-    /// Whether a replica in `directory` can be used: reserved ids stand for "not known to be lost".
+    /// Returns whether a replica in `directory` is usable. The ids `.unassigned` and `.migrating` count as online.
     public func hasOnline(_ directory: DirectoryID) -> Bool {
         if directory == .unassigned || directory == .migrating { return true }
         return directories.contains(directory)
     }
 
-    /// Whether it has such a directory, online or not.
+    /// Returns whether the broker registered the directory, whether it is online or offline.
     public func hasRegistered(_ directory: DirectoryID) -> Bool {
         directories.contains(directory) || offlineDirectories.contains(directory)
     }
 
-    /// Of its directories those in `online` are, ascending, and no others.
+    /// Marks the directories in `online`, which must be sorted, as online, and all other registered ones as offline.
     mutating func setOnline(_ online: [DirectoryID]) {
         offlineDirectories = registeredDirectories.filter { !online.contains($0) }
         directories = online
     }
 
-    /// Those that it registered, ascending.
+    /// All registered directories, in ascending order.
     var registeredDirectories: [DirectoryID] {
         offlineDirectories.isEmpty
             ? directories : sorted((directories + offlineDirectories).map(\.uuid))
     }
 
-    /// The levels this broker speaks of a feature; 0 to 0 if it does not name it.
+    /// Returns the levels of `feature` that this broker supports, or `0...0` if it does not list the feature.
     public func range(of feature: String) -> ClosedRange<Int16> {
         features.first { $0.name == feature }?.levels ?? 0...0
     }

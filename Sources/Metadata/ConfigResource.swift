@@ -1,9 +1,9 @@
 public import Model
 
-/// What a dynamic setting is attached to.
+/// A resource that can have dynamic configs, such as a topic or a broker.
 public struct ConfigResource: Hashable, Sendable, CustomStringConvertible {
     public let kind: ConfigResourceKind
-    /// A topic's name, a broker's number, a group's name; empty for the default of all brokers.
+    /// The topic name, broker id or group id. It is empty for the cluster-wide broker default.
     public let name: Identifier
 
     public init(_ kind: ConfigResourceKind, _ name: Identifier) {
@@ -14,8 +14,8 @@ public struct ConfigResource: Hashable, Sendable, CustomStringConvertible {
     public var description: String { "\(kind.rawValue):\(name)" }
 }
 
-/// Kinds of resources, with their numbers on the wire and in records. A struct, so that a kind of a newer
-/// version survives in the image.
+/// A config resource type, with its code on the wire and in records. It is a struct rather than an enum so that the
+/// image can preserve types from newer versions.
 public struct ConfigResourceKind: Hashable, Sendable, RawRepresentable {
     public let rawValue: Int8
     public init(rawValue: Int8) { self.rawValue = rawValue }

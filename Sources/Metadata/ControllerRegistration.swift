@@ -1,13 +1,13 @@
 public import Model
 
-/// A controller as it registered (KIP-919).
+/// A controller's registration (KIP-919).
 public struct ControllerRegistration: Equatable, Sendable {
     public let id: BrokerID
     public var incarnationID: UUID
     public var endpoints: [Endpoint]
     /// Sorted by name.
     public var features: [FeatureRange]
-    /// Carried for old clusters; means nothing since 4.0.
+    /// The ZooKeeper migration flag. It is preserved for older clusters and unused since Kafka 4.0.
     public var isReadyToMigrate: Bool
 
     public init(
@@ -21,7 +21,7 @@ public struct ControllerRegistration: Equatable, Sendable {
         self.isReadyToMigrate = isReadyToMigrate
     }
 
-    /// The levels this controller speaks of a feature; 0 to 0 if it does not name it.
+    /// Returns the levels of `feature` that this controller supports, or `0...0` if it does not list the feature.
     public func range(of feature: String) -> ClosedRange<Int16> {
         features.first { $0.name == feature }?.levels ?? 0...0
     }

@@ -1,19 +1,20 @@
 internal import Model
 
-/// A leaf or a branch of a `PersistentMap`: arrays only, so that Swift's own copy-on-write is the sharing.
+/// A leaf or branch node of a `PersistentMap`. It stores only arrays, so Swift's copy-on-write provides the structural
+/// sharing.
 struct MapNode<Key: OrderedKey, Value: Sendable>: Sendable {
-    /// Entries of a leaf, children of a branch, at most. Wide enough for a shallow tree, narrow enough that
-    /// copying a path stays well under a microsecond per level.
+    /// The maximum number of entries in a leaf or children in a branch. It keeps the tree shallow, while copying a path
+    /// stays well under a microsecond per level.
     static var widthMax: Int { 32 }
-    /// Below this a node takes from a neighbour, or is joined to it if both fit into one.
+    /// The width below which a node borrows from a sibling, or merges with it if both fit in one node.
     static var widthMin: Int { 8 }
 
-    /// In a leaf the keys of `values`; in a branch the separators between `children`.
+    /// The keys of `values` in a leaf, or the separators between `children` in a branch.
     private(set) var keys: [Key] = []
     private(set) var values: [Value] = []
     private(set) var children: [MapNode] = []
 
-    /// The right part of a node that grew too wide, and the smallest key it may hold.
+    /// The right half of a split node, and the smallest key that it may hold.
     struct Split {
         let separator: Key
         let right: MapNode
@@ -31,7 +32,7 @@ struct MapNode<Key: OrderedKey, Value: Sendable>: Sendable {
 
     var isLeaf: Bool { children.isEmpty }
 
-    /// Entries of a leaf, children of a branch.
+    /// The number of entries in a leaf or children in a branch.
     var width: Int { isLeaf ? keys.count : children.count }
 
     var last: (key: Key, value: Value)? {
@@ -45,7 +46,7 @@ struct MapNode<Key: OrderedKey, Value: Sendable>: Sendable {
         keys.firstIndexAfter { !Key.isOrdered($0, before: key) }
     }
 
-    /// The child of a branch whose range holds `key`: as many as there are separators at or below it.
+    /// Returns the index of the child whose range contains `key`, which is the number of separators at or below `key`.
     func child(holding key: Key) -> Int {
         let index = lowerBound(of: key)
         return index < keys.count && keys[index] == key ? index + 1 : index
@@ -91,7 +92,7 @@ struct MapNode<Key: OrderedKey, Value: Sendable>: Sendable {
         return nil
     }
 
-    /// Keys that arrive in order leave full nodes behind: then only the newest moves to the right.
+    /// Splits a leaf. After an append, only the last key moves right, so that ascending inserts leave full nodes.
     private mutating func halveLeaf(appended: Bool) -> Split {
         let cut = appended ? keys.count - 1 : keys.count / 2
         var right = MapNode()
@@ -102,7 +103,7 @@ struct MapNode<Key: OrderedKey, Value: Sendable>: Sendable {
         return Split(separator: right.keys[0], right: right)
     }
 
-    /// A branch keeps at least two children, so that one of them can always be joined to the other.
+    /// Splits a branch. Each half keeps at least two children, so that a child always has a sibling to merge with.
     private mutating func halveBranch(appended: Bool) -> Split {
         let cut = appended ? children.count - 2 : children.count / 2
         let right = MapNode(children: Array(children[cut...]), separators: Array(keys[cut...]))
@@ -125,7 +126,7 @@ struct MapNode<Key: OrderedKey, Value: Sendable>: Sendable {
         return values.remove(at: index)
     }
 
-    /// Joins a narrow child to a neighbour, and halves what that makes if it is too wide for one node.
+    /// Merges an underfull child with a sibling, and splits the result if it is too wide.
     private mutating func tidy(around index: Int) {
         precondition(children.count > 1, "a branch has at least two children")
         let left = index > 0 ? index - 1 : index

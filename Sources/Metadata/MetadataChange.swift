@@ -1,8 +1,8 @@
 public import Model
 
-/// What one record changed: enough for a `MetadataDelta` to remember it.
+/// The part of the image that one record changed, as tracked by `MetadataDelta`.
 public enum MetadataChange: Equatable, Sendable {
-    /// Nothing an image shows.
+    /// The record did not change the image.
     case nothing
     case topicCreated(TopicID)
     case topicDeleted(TopicImage)

@@ -1,20 +1,21 @@
 public import Model
 
-/// What a run of records changed between two images, so that a broker acts on that and nothing else.
+/// The changes between two metadata images, which let a broker process only the affected resources. Kafka's class has
+/// the same name.
 ///
-/// Built beside the image: `delta.note(image.apply(record))`. Everything is kept sorted.
+/// Build it while applying records: `delta.note(image.apply(record))`. All collections are sorted.
 public struct MetadataDelta: Sendable {
-    /// The image the run began with.
+    /// The image before the changes.
     public let before: MetadataImage
     /// Topics that are new or have changed partitions and still exist, with the numbers of those partitions.
     public private(set) var topics = PersistentMap<TopicID, PersistentSet<Int32>>()
-    /// Topics that were in `before` and are gone.
+    /// The topics in `before` that have been deleted.
     public private(set) var deletedTopics = PersistentMap<TopicID, TopicImage>()
     /// Brokers registered, changed or unregistered.
     public private(set) var brokers = PersistentSet<BrokerID>()
     /// Controllers registered, changed or unregistered.
     public private(set) var controllers = PersistentSet<BrokerID>()
-    /// Resources whose settings changed; those of a deleted topic are not listed.
+    /// The resources whose configs changed, excluding deleted topics.
     public private(set) var configs = PersistentSet<ConfigResource>()
     /// Features whose finalized level changed.
     public private(set) var features = PersistentSet<String>()
@@ -23,10 +24,10 @@ public struct MetadataDelta: Sendable {
     public private(set) var changedQuotas = false
     public private(set) var changedDelegationTokens = false
 
-    /// Nothing changed yet.
+    /// Creates an empty delta based on `image`.
     public init(from image: MetadataImage) { before = image }
 
-    /// Whether nothing an image shows has changed.
+    /// Whether the delta contains no changes.
     public var isEmpty: Bool {
         let hasTopics = !topics.isEmpty || !deletedTopics.isEmpty
         let hasNodes = !brokers.isEmpty || !controllers.isEmpty
@@ -36,7 +37,7 @@ public struct MetadataDelta: Sendable {
             && !changedDelegationTokens
     }
 
-    /// Remembers what a record changed.
+    /// Adds the change made by one record.
     public mutating func note(_ change: MetadataChange) {
         switch change {
         case .nothing, .producerIDs: break
@@ -80,7 +81,7 @@ public struct MetadataDelta: Sendable {
 
     /// Visits each new or changed partition, in the order of topic ids and numbers.
     ///
-    /// - Parameter after: the image the run ended with.
+    /// - Parameter after: The image after the changes.
     public func forEachPartition<E: Error>(
         in after: MetadataImage, _ body: (PartitionChange) throws(E) -> Void
     ) throws(E) {

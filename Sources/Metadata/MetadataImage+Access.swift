@@ -2,7 +2,7 @@ public import InternalRecords
 public import Model
 
 extension MetadataImage {
-    /// The access rules with their ids, in the order of the ids. What this version does not know is left out.
+    /// Visits each ACL with its id, in id order. ACLs with codes unknown to this build are skipped.
     public func forEachAccessRule(_ body: (UUID, AccessRule) -> Void) {
         for (id, record) in accessControl {
             if let rule = AccessRule(record) { body(id, rule) }
@@ -11,7 +11,7 @@ extension MetadataImage {
 }
 
 extension MetadataRecord {
-    /// Whether the record adds or removes an access rule.
+    /// Whether the record adds or removes an ACL.
     public var changesAccess: Bool {
         switch self {
         case .accessControlEntry, .removeAccessControlEntry: true
@@ -19,7 +19,7 @@ extension MetadataRecord {
         }
     }
 
-    /// Whether the record is about a password of SCRAM.
+    /// Whether the record sets or removes a SCRAM credential.
     public var changesCredentials: Bool {
         switch self {
         case .userScramCredential, .removeUserScramCredential: true
@@ -29,7 +29,7 @@ extension MetadataRecord {
 }
 
 extension AccessRule {
-    /// What a record says; nil if it has a number that is not known.
+    /// Creates the ACL that a record describes. Returns nil if the record contains an unknown code.
     public init?(_ record: AccessControlEntryRecord) {
         self.init(
             kind: record.resourceType, name: record.resourceName, pattern: record.patternType,

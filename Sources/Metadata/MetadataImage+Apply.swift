@@ -1,13 +1,13 @@
 public import InternalRecords
 internal import Model
 
-/// Replay: one record, one change. If a record cannot follow the image, the image stays as it was.
+/// Record replay. A record that is inconsistent with the image throws and leaves the image unchanged.
 extension MetadataImage {
     /// Applies one record of the metadata log.
     ///
-    /// Begin, end and abort of a metadata transaction change nothing here: `MetadataReplay` minds them.
+    /// The begin, end and abort records of metadata transactions have no effect here. `MetadataReplay` handles them.
     ///
-    /// - Returns: what it changed, for a `MetadataDelta`.
+    /// - Returns: The change, for a `MetadataDelta`.
     @discardableResult
     public mutating func apply(_ record: MetadataRecord) throws(ReplayError) -> MetadataChange {
         switch record {
@@ -84,7 +84,7 @@ extension MetadataImage {
         return .topicDeleted(topic)
     }
 
-    /// Forgets eligible leader replicas of one topic or, without a name, of all (KIP-966).
+    /// Clears the ELR of one topic, or of all topics if the record's topic name is empty (KIP-966).
     private mutating func apply(_ record: ClearElrRecord) throws(ReplayError) -> MetadataChange {
         if record.topicName.isEmpty {
             var cleared: [PartitionKey] = []
@@ -208,7 +208,7 @@ extension MetadataImage {
     }
 }
 
-/// Directory ids in one order, whatever order the broker told them in.
+/// Sorts directory ids, so that the image does not depend on the order in which the broker reported them.
 func sorted(_ directories: [UUID]) -> [DirectoryID] {
     directories.sorted { UUID.isOrdered($0, before: $1) }.map(DirectoryID.init)
 }

@@ -1,26 +1,26 @@
 public import Model
 
-/// Questions that brokers and the controller ask. They are answered here, where the maps are specialised:
-/// a generic map asked from another room costs ten times as much.
+/// Lookups for brokers and the controller. They are defined in this module so that the generic maps are specialised. An
+/// unspecialised lookup from another module is ten times slower.
 extension MetadataImage {
-    /// The topic of that name.
+    /// Returns the topic with the given name.
     public func topic(named name: Identifier) -> TopicImage? {
         guard let id = topicIDs[name] else { return nil }
         return topics[id]
     }
 
-    /// The topic of that id.
+    /// Returns the topic with the given id.
     public func topic(_ id: TopicID) -> TopicImage? { topics[id] }
 
-    /// The id of the topic of that name.
+    /// Returns the id of the named topic.
     public func topicID(named name: Identifier) -> TopicID? { topicIDs[name] }
 
-    /// The partition of that key.
+    /// Returns the partition with the given topic id and index.
     public func partition(_ key: PartitionKey) -> PartitionImage? {
         topics[key.topicID]?.partitions[key.partition]
     }
 
-    /// The partition of that name.
+    /// Returns the partition with the given topic name and index.
     public func partition(_ name: TopicPartition) -> PartitionImage? {
         topic(named: name.topic)?.partitions[name.partition]
     }
@@ -55,59 +55,62 @@ extension MetadataImage {
     /// The registration of a controller.
     public func controller(_ id: BrokerID) -> ControllerRegistration? { controllers[id] }
 
-    /// All registered brokers, ascending.
+    /// All registered brokers, in ascending order of id.
     public var allBrokers: [BrokerRegistration] { brokers.values }
 
-    /// Brokers that clients are told of, ascending: those that are not fenced, and all while every one is, as for a
-    /// moment after a restart of the whole cluster. A client that is told of none may forget all that it knows.
+    /// The brokers to list in responses to clients, in ascending order of id. These are the unfenced brokers, or all
+    /// brokers if every one is fenced, as happens briefly after a full cluster restart. An empty list could make a
+    /// client discard all its metadata.
     public var shownBrokers: [BrokerRegistration] {
         let unfenced = brokers.values.filter { !$0.isFenced }
         return unfenced.isEmpty ? brokers.values : unfenced
     }
 
-    /// All registered controllers, ascending.
+    /// All registered controllers, in ascending order of id.
     public var allControllers: [ControllerRegistration] { controllers.values }
 
-    /// Where clients of `listener` reach `broker`; nil if it is unknown, fenced or has no such listener.
+    /// Returns the broker's endpoint on `listener`, or nil if the broker is unknown, is fenced or lacks the listener.
     public func endpoint(of broker: BrokerID, on listener: String) -> Endpoint? {
         guard let registration = brokers[broker], !registration.isFenced else { return nil }
         return registration.endpoint(of: listener)
     }
 
-    /// Where clients of `listener` reach the leader of a partition; nil if there is none to be reached.
+    /// Returns the partition leader's endpoint on `listener`, or nil if the partition has no reachable leader.
     public func leaderEndpoint(of key: PartitionKey, on listener: String) -> Endpoint? {
         guard let leader = partition(key)?.leader else { return nil }
         return endpoint(of: leader, on: listener)
     }
 
-    /// Whether `broker` may be in an ISR under that registration (KIP-903); an unknown epoch is not checked.
+    /// Returns whether `broker` is active with that epoch and so may join an ISR (KIP-903). The epoch `.none` matches
+    /// any.
     public func isEligible(_ broker: BrokerID, epoch: BrokerEpoch) -> Bool {
         guard let registration = brokers[broker], registration.isActive else { return false }
         return epoch == .none || registration.epoch == epoch
     }
 
-    /// The dynamic settings of a resource, sorted by key.
+    /// Returns the dynamic configs of a resource, sorted by key.
     public func config(of resource: ConfigResource) -> PersistentMap<String, String> {
         configs[resource] ?? [:]
     }
 
-    /// The dynamic settings of a resource as a dictionary, for those who look up rather than walk.
+    /// Returns the dynamic configs of a resource as a dictionary, for callers that need no ordering.
     public func dictionary(of resource: ConfigResource) -> [String: String] {
         guard let settings = configs[resource] else { return [:] }
         return Dictionary(uniqueKeysWithValues: settings.map { ($0.key, $0.value) })
     }
 
-    /// One dynamic setting of a resource; nil if it is not set there.
+    /// Returns one dynamic config of a resource, or nil if the resource does not set it.
     public func config(_ key: String, of resource: ConfigResource) -> String? {
         configs[resource]?[key]
     }
 
-    /// Resources that have dynamic settings of their own, whether they are there or not; ascending by name.
+    /// Returns the named resources of this kind that have dynamic configs, sorted by name. The resources need not
+    /// exist.
     public func configuredResources(of kind: ConfigResourceKind) -> [ConfigResource] {
         configs.keys.filter { $0.kind == kind && !$0.name.isEmpty }
     }
 
-    /// The finalized level of a feature, 0 if there is none.
+    /// Returns the finalized level of a feature, or 0 if it is not finalized.
     public func level(of feature: String) -> Int16 { features[feature] ?? 0 }
 
     /// All finalized features and their levels, sorted by name.
@@ -115,12 +118,12 @@ extension MetadataImage {
         features.map { (name: $0.key, level: $0.value) }
     }
 
-    /// The finalized `metadata.version`; the lowest there is before the bootstrap records were read.
+    /// The finalized `metadata.version`, or the lowest supported one until the bootstrap records are replayed.
     public var metadataVersion: MetadataVersion {
         features[FeatureName.metadataVersion].map(MetadataVersion.init) ?? .lowest
     }
 
-    /// Whether eligible leader replicas are kept (KIP-966).
+    /// Whether eligible leader replicas (ELR) are enabled (KIP-966).
     public var hasEligibleLeaderReplicas: Bool {
         level(of: FeatureName.eligibleLeaderReplicas) > 0
     }

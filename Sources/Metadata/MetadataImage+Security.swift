@@ -1,8 +1,8 @@
 internal import InternalRecords
 internal import Model
 
-/// Access rules, credentials, quotas and tokens. The image keeps the records as they are, so that nothing is
-/// lost before the rooms that understand them ask.
+/// Replay of ACLs, SCRAM credentials, quotas and delegation tokens. The image stores their contents without
+/// interpreting them, so that nothing is lost for the modules that do.
 extension MetadataImage {
     mutating func applySecurity(_ record: MetadataRecord) -> MetadataChange {
         switch record {

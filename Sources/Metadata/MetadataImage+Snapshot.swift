@@ -1,10 +1,10 @@
 public import InternalRecords
 internal import Model
 
-/// The image as records: what a snapshot file holds.
+/// Conversion of the image to the records of a snapshot file.
 extension MetadataImage {
-    /// Records that, applied to an empty image, give this one (raft.md Q14), in an order in which each can
-    /// be applied. The first one is the level of `metadata.version`, which says how to read the rest.
+    /// Returns records that reproduce this image when applied in order to an empty image. The first record sets
+    /// `metadata.version`, which determines how the others are read.
     public func snapshot() -> [MetadataRecord] {
         var records: [MetadataRecord] = []
         records.reserveCapacity(topics.count * 8 + brokers.count + 16)

@@ -1,9 +1,9 @@
 public import InternalRecords
 public import Model
 
-/// Delegation tokens (KIP-48): what they are worth is asked here, so that controller and brokers agree.
+/// Delegation tokens (KIP-48). The controller and the brokers share these checks, so that they always agree.
 extension MetadataImage {
-    /// The token of that id, expired or not.
+    /// Returns the token with the given id, even if it has expired.
     public func delegationToken(_ id: Identifier) -> DelegationTokenRecord? { delegationTokens[id] }
 
     /// All tokens, in the order of their ids.
@@ -13,18 +13,18 @@ extension MetadataImage {
 }
 
 extension DelegationTokenRecord {
-    /// Whether the token is good for nothing any more; it is kept until the controller looks for such.
+    /// Returns whether the token has expired. An expired token stays in the image until the controller's next scan.
     public func isExpired(at now: Timestamp) -> Bool {
         Timestamp(min(expirationTimestamp, maxTimestamp)) < now
     }
 
-    /// Whether somebody, as `User:ann`, may renew the token and end it: not so who has asked for it for another
-    /// (KIP-373).
+    /// Returns whether `principal` (such as `User:ann`) may renew or expire the token. The owner and the renewers may,
+    /// but a requester who created the token for another user may not (KIP-373).
     public func mayBeRenewed(by principal: Identifier) -> Bool {
         owner == principal || renewers.contains(principal)
     }
 
-    /// Whether the token is somebody's business, who may see it for that.
+    /// Returns whether `principal` is the token's requester, owner or a renewer, and so may describe it.
     public func concerns(_ principal: Identifier) -> Bool {
         requester == principal || mayBeRenewed(by: principal)
     }

@@ -1,17 +1,17 @@
 public import InternalRecords
 public import Model
 
-/// The cluster as the metadata log describes it, up to one offset.
+/// The cluster metadata at one offset of the metadata log. Kafka's class has the same name.
 ///
-/// A value: a copy costs nothing whatever its size, a change costs what it changes (see `PersistentMap`). So
-/// the controller keeps a provisional image beside the committed one, and every loop holds the image it
-/// was last given, for as long as it needs it.
+/// The image is a value type. A copy takes constant time, and an update copies only the affected nodes (see
+/// `PersistentMap`). The controller can therefore keep an uncommitted image alongside the committed one, and each event
+/// loop can keep its latest image for as long as it needs.
 ///
-/// Only `apply` changes an image. The same records give the same image on every node, and `snapshot`
-/// gives records that make the image again (raft.md Q14).
+/// Only `apply` changes an image. The same records produce the same image on every node, and `snapshot` returns records
+/// that reproduce it.
 public struct MetadataImage: Equatable, Sendable {
-    /// All that it holds, as the one element of an array: a copy counts one reference. A dozen maps have three each,
-    /// and loops that copy the image at the same time would count them against each other.
+    /// The contents, boxed in a one-element array so that copying the image retains one reference. Otherwise each of
+    /// the dozen maps would retain three, and event loops would contend on those reference counts.
     private var tables = [Tables()]
 
     private struct Tables: Equatable, Sendable {
@@ -29,10 +29,10 @@ public struct MetadataImage: Equatable, Sendable {
         var position = MetadataPosition.start
     }
 
-    /// A cluster of which nothing is known.
+    /// Creates an empty image.
     public init() {}
 
-    /// Notes how far the log is applied now. The log's reader says this, as records do not know their offset.
+    /// Sets the log position of the image. The log's reader must call this, because records do not carry their offsets.
     public mutating func advance(to position: MetadataPosition) { self.position = position }
 
     public internal(set) var topics: PersistentMap<TopicID, TopicImage> {
@@ -82,7 +82,7 @@ public struct MetadataImage: Equatable, Sendable {
         get { tables[0].delegationTokens }
         _modify { yield &tables[0].delegationTokens }
     }
-    /// How far the log was applied.
+    /// The position up to which the log has been applied.
     public internal(set) var position: MetadataPosition {
         get { tables[0].position }
         _modify { yield &tables[0].position }
@@ -93,7 +93,7 @@ public struct MetadataImage: Equatable, Sendable {
 public struct MetadataPosition: Hashable, Sendable {
     /// The last offset applied, -1 at the start.
     public let lastOffset: Offset
-    /// The term it was written in.
+    /// The term of the record at `lastOffset`.
     public let term: Term
     /// When its batch was appended.
     public let timestamp: Timestamp

@@ -1,18 +1,19 @@
 public import InternalRecords
 
-/// Reads the metadata log batch by batch and knows what may be shown of it.
+/// A replayer that applies the metadata log batch by batch and tracks the image to publish, like Kafka's
+/// `MetadataBatchLoader`.
 ///
-/// Records between the begin and the end of a metadata transaction (KIP-868) are replayed at once but shown
-/// only when it ends; an abort goes back to where it began, which costs nothing, as images are persistent.
+/// Records in a metadata transaction (KIP-868) are applied immediately but published only when the transaction ends. An
+/// abort restores the image from before the transaction, which is cheap because images share structure.
 public struct MetadataReplay: Sendable {
     private struct OpenTransaction: Sendable {
-        /// The image it began with.
+        /// The image before the transaction.
         let before: MetadataImage
-        /// What it changed so far; bounded by the log, which ends or aborts it.
+        /// The transaction's changes so far. The list is bounded because the log ends or aborts every transaction.
         var changes: [MetadataChange] = []
     }
 
-    /// Everything replayed, an open transaction included.
+    /// The image with all replayed records, including those of an open transaction.
     public private(set) var latest: MetadataImage
     private var delta: MetadataDelta
     private var open: OpenTransaction?
@@ -22,13 +23,13 @@ public struct MetadataReplay: Sendable {
         delta = MetadataDelta(from: image)
     }
 
-    /// What may be shown: everything outside an open transaction.
+    /// The image to publish, which excludes any open transaction.
     public var published: MetadataImage { open?.before ?? latest }
 
     /// Whether a transaction is open; no snapshot may be taken at such a point.
     public var isInTransaction: Bool { open != nil }
 
-    /// Replays one batch that ends at `position`. After an error the state is not to be used any more.
+    /// Replays one batch that ends at `position`. After an error, the replayer must not be used again.
     public mutating func replay(
         _ records: [MetadataRecord], endingAt position: MetadataPosition
     ) throws(ReplayError) {
@@ -55,7 +56,7 @@ public struct MetadataReplay: Sendable {
         }
     }
 
-    /// What may be shown now, and what changed in it since the last call.
+    /// Returns the image to publish and its changes since the previous call.
     public mutating func take() -> (image: MetadataImage, delta: MetadataDelta) {
         defer { delta = MetadataDelta(from: published) }
         return (published, delta)

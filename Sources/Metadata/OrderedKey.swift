@@ -1,8 +1,7 @@
 public import Model
 
-/// A key with one order that never changes: not from run to run, as Swift's hashes do, nor from node to
-/// node. Everything that walks a map walks it in this order, so two nodes with equal images write equal
-/// bytes.
+/// A map key with a total order that, unlike Swift's hash order, is the same in every run and on every node. Maps
+/// iterate in this order, so nodes with equal images write identical bytes.
 public protocol OrderedKey: Equatable, Sendable {
     /// Whether `a` comes before `b`: a strict total order that agrees with `==`.
     static func isOrdered(_ a: Self, before b: Self) -> Bool

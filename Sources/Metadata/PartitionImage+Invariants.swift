@@ -1,7 +1,7 @@
 internal import Model
 
 extension PartitionImage {
-    /// What can be wrong with a partition by itself (raft.md R1 and R10).
+    /// A violated invariant of a single partition's state.
     public enum Violation: Hashable, Sendable {
         case leaderOutsideISR
         case isrOutsideReplicas
@@ -28,7 +28,7 @@ extension PartitionImage {
         return nil
     }
 
-    /// Replica lists are a handful long: comparing all pairs beats any set.
+    /// Compares all pairs, which is faster than a set because replica lists are short.
     private static func hasDuplicates(_ brokers: [BrokerID]) -> Bool {
         brokers.indices.contains { brokers[..<$0].contains(brokers[$0]) }
     }

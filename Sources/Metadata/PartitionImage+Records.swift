@@ -1,14 +1,14 @@
 public import InternalRecords
 public import Model
 
-/// A partition from its records, and back.
+/// Conversion between partition state and metadata records.
 extension PartitionImage {
-    /// The partition a record describes in full.
+    /// Creates the partition state from a `PartitionRecord`.
     init(_ record: PartitionRecord, key: PartitionKey) throws(ReplayError) {
         let replicas = [BrokerID](numbers: record.replicas)
         var directories = record.directories.map { DirectoryID($0) }
         if directories.isEmpty {
-            // Written before directories had ids.
+            // The record predates directory ids (KIP-858).
             directories = replicas.map { _ in DirectoryID.migrating }
         }
         guard directories.count == replicas.count else {
@@ -32,10 +32,11 @@ extension PartitionImage {
         recoveryState = recovery
     }
 
-    /// The value of `leader` in a change record that leaves the leadership alone.
+    /// The value of `leader` in a change record that leaves the leader unchanged.
     public static let leaderUnchanged: Int32 = -2
 
-    /// Takes over what a change record names. A named leader, even the same one, begins a new leader epoch.
+    /// Applies the fields present in a change record. Setting the leader, even to the same broker, increments the
+    /// leader epoch.
     mutating func merge(
         _ record: PartitionChangeRecord, key: PartitionKey
     ) throws(ReplayError) {
@@ -85,7 +86,7 @@ extension PartitionImage {
         record.leaderEpoch = leaderEpoch.rawValue
         record.partitionEpoch = partitionEpoch.rawValue
         record.directories = directories.map(\.uuid)
-        // Tagged fields: left out when there is nothing to say.
+        // These are tagged fields, which are omitted when empty.
         if !eligibleLeaderReplicas.isEmpty {
             record.eligibleLeaderReplicas = eligibleLeaderReplicas.numbers
         }

@@ -1,29 +1,29 @@
 public import Model
 
-/// A partition as the metadata log describes it: who holds it, who is in sync, who leads.
+/// The state of one partition: its replicas, ISR and leader. Kafka's counterpart is `PartitionRegistration`.
 ///
-/// Invariants (raft.md R1, R10), checked by `violations`: the leader is in the ISR; ISR and eligible leader
-/// replicas are disjoint subsets of the replicas; every replica has a directory.
+/// Invariants, checked by `violation`: the leader is in the ISR; the ISR and ELR are disjoint subsets of the replicas;
+/// every replica has a directory.
 public struct PartitionImage: Hashable, Sendable {
     /// Brokers that hold the partition; the first is the preferred leader.
     public var replicas: [BrokerID]
-    /// Where each replica lies, in the order of `replicas` (KIP-858).
+    /// The log directory of each replica, in the order of `replicas` (KIP-858).
     public var directories: [DirectoryID]
-    /// The in-sync replicas: those the leader counts on.
+    /// The in-sync replicas.
     public var isr: [BrokerID]
-    /// Outside the ISR but known to hold everything acknowledged (KIP-966).
+    /// The ELR: replicas outside the ISR that are known to have all committed records (KIP-966).
     public var eligibleLeaderReplicas: [BrokerID] = []
-    /// What fell out of the ISR when neither it nor the eligible replicas could hold it (KIP-966).
+    /// The last known leader, recorded when the ISR becomes empty. It is elected if the ELR is empty too (KIP-966).
     public var lastKnownELR: [BrokerID] = []
     /// Replicas a reassignment adds; they are in `replicas` already.
     public var addingReplicas: [BrokerID] = []
     /// Replicas a reassignment removes; they are still in `replicas`.
     public var removingReplicas: [BrokerID] = []
-    /// Nil while there is none.
+    /// The leader, or nil if the partition has none.
     public var leader: BrokerID?
     public var leaderEpoch: LeaderEpoch = .zero
     public var partitionEpoch: PartitionEpoch = .zero
-    /// Whether the leader came from outside the ISR and has not yet finished to recover (KIP-704).
+    /// Whether the leader was elected uncleanly and is still recovering (KIP-704).
     public var recoveryState: LeaderRecoveryState = .recovered
 
     public init(
@@ -35,26 +35,27 @@ public struct PartitionImage: Hashable, Sendable {
         self.leader = leader
     }
 
-    /// The replica that leads when all is well.
+    /// The preferred leader, which is the first replica.
     public var preferredLeader: BrokerID? { replicas.first }
 
-    /// Whether a reassignment is under way.
+    /// Whether a reassignment is in progress.
     public var isReassigning: Bool { !addingReplicas.isEmpty || !removingReplicas.isEmpty }
 
-    /// Whether `broker` may be made leader for what it holds: it is in sync, eligible, or the last one known (KIP-966).
+    /// Returns whether `broker` is in the ISR or ELR or is the last known leader, so that an election may rely on its
+    /// data (KIP-966).
     public func counts(on broker: BrokerID) -> Bool {
         isr.contains(broker) || eligibleLeaderReplicas.contains(broker)
             || lastKnownELR.contains(broker)
     }
 
-    /// Where the replica on `broker` lies; nil if it has none there.
+    /// Returns the log directory of the replica on `broker`, or nil if the broker has no replica.
     public func directory(on broker: BrokerID) -> DirectoryID? {
         guard let index = replicas.firstIndex(of: broker) else { return nil }
         return directories[index]
     }
 }
 
-/// Whether a leader holds everything that was acknowledged, or is still finding out (KIP-704).
+/// Whether a partition's leader is still recovering from an unclean election (KIP-704).
 public enum LeaderRecoveryState: Int8, Sendable {
     case recovered = 0
     case recovering = 1

@@ -1,13 +1,12 @@
-/// A sorted map whose copies share what they have in common.
+/// A sorted map with structural sharing between copies.
 ///
-/// The cluster's metadata is published to every loop after each batch of records, and the controller works
-/// on a provisional copy beside the committed one. So a copy must cost nothing and a change must cost what
-/// changed: this is a B+tree of Swift arrays, where a copy is one retain and a change copies the nodes on
-/// one path, and only if somebody else still looks at them. A map nobody shares is changed in place.
+/// The cluster metadata is published to every event loop after each batch, and the controller keeps an uncommitted
+/// copy, so copies and updates must both be cheap. The map is a B+tree of Swift arrays. A copy is one retain. An update
+/// copies only the shared nodes on one path, and an unshared map is updated in place.
 ///
-/// Invariants: keys ascend in each node; a branch has one separator less than children, and separator `i`
-/// is above every key left of it and at or below every key right of it; no node but the root is empty;
-/// all leaves lie at the same depth.
+/// Invariants: keys ascend within each node. A branch has one separator fewer than children. Separator `i` is greater
+/// than every key to its left and at most every key to its right. Only the root may be empty. All leaves have the same
+/// depth.
 public struct PersistentMap<Key: OrderedKey, Value: Sendable>: Sendable {
     private var root = MapNode<Key, Value>()
 
@@ -30,7 +29,7 @@ public struct PersistentMap<Key: OrderedKey, Value: Sendable>: Sendable {
     /// Whether there is an entry for `key`.
     public func contains(_ key: Key) -> Bool { root.value(for: key) != nil }
 
-    /// Enters `value` under `key`.
+    /// Inserts or replaces the value for `key`.
     ///
     /// - Returns: the value it replaced.
     @discardableResult
@@ -56,7 +55,7 @@ public struct PersistentMap<Key: OrderedKey, Value: Sendable>: Sendable {
         return old
     }
 
-    /// Changes the value of `key` where it lies. Nil, and `body` not run, if there is none.
+    /// Updates the value for `key` in place. Returns nil without calling `body` if the key is absent.
     @discardableResult
     public mutating func modify<R, E: Error>(
         _ key: Key, _ body: (inout Value) throws(E) -> R
@@ -75,7 +74,7 @@ public struct PersistentMap<Key: OrderedKey, Value: Sendable>: Sendable {
 }
 
 extension PersistentMap: Sequence {
-    /// Entries in ascending order of key, from the state of the map when it was made.
+    /// An iterator over the entries in ascending key order. It does not see changes made after its creation.
     public struct Iterator: IteratorProtocol {
         fileprivate var path: [(node: MapNode<Key, Value>, next: Int)]
 
@@ -97,7 +96,7 @@ extension PersistentMap: Sequence {
 
     public var underestimatedCount: Int { count }
 
-    /// Entries whose key is `start` or comes after it, ascending. Finding the first costs one look-up.
+    /// Returns the entries with keys at or after `start`, in ascending order. Finding the first takes one lookup.
     public func entries(from start: Key) -> IteratorSequence<Iterator> {
         var path: [(node: MapNode<Key, Value>, next: Int)] = []
         var node = root

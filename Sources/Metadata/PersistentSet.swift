@@ -1,4 +1,4 @@
-/// A sorted set whose copies share what they have in common: a `PersistentMap` without values.
+/// A sorted set with structural sharing between copies, implemented as a `PersistentMap` without values.
 public struct PersistentSet<Element: OrderedKey>: Sendable, Equatable {
     private struct Present: Sendable, Equatable {}
     private var map = PersistentMap<Element, Present>()
@@ -12,13 +12,13 @@ public struct PersistentSet<Element: OrderedKey>: Sendable, Equatable {
     /// Whether `element` is in the set.
     public func contains(_ element: Element) -> Bool { map.contains(element) }
 
-    /// - Returns: whether it was not there before.
+    /// Inserts `element`. Returns true if it was not already in the set.
     @discardableResult
     public mutating func insert(_ element: Element) -> Bool {
         map.set(Present(), for: element) == nil
     }
 
-    /// - Returns: whether it was there.
+    /// Removes `element`. Returns true if it was in the set.
     @discardableResult
     public mutating func remove(_ element: Element) -> Bool { map.remove(element) != nil }
 

@@ -1,7 +1,7 @@
 public import InternalRecords
 public import Model
 
-/// What a quota bounds (KIP-13, 124, 599, 612), by the name that clients and records use.
+/// A client quota type (KIP-13, 124, 599, 612). The raw value is the key used in requests and records.
 public enum QuotaLimit: String, CaseIterable, Sendable {
     case producerByteRate = "producer_byte_rate"
     case consumerByteRate = "consumer_byte_rate"
@@ -9,10 +9,10 @@ public enum QuotaLimit: String, CaseIterable, Sendable {
     case controllerMutationRate = "controller_mutation_rate"
     case connectionCreationRate = "connection_creation_rate"
 
-    /// Whether it bounds addresses, not users and clients.
+    /// Whether the quota applies to IP addresses rather than to users and client ids.
     public var isOfAddresses: Bool { self == .connectionCreationRate }
 
-    /// Whether its values are whole numbers.
+    /// Whether the quota's value must be an integer.
     public var isWhole: Bool {
         switch self {
         case .producerByteRate, .consumerByteRate, .connectionCreationRate: true
@@ -21,11 +21,12 @@ public enum QuotaLimit: String, CaseIterable, Sendable {
     }
 }
 
-/// Who shares a limit: what the entity that sets it names, with the default replaced by whom it is applied to.
+/// The group of clients that share one quota. It is the matching quota entity, with any default replaced by the actual
+/// user or client id.
 public struct QuotaShare: Hashable, Sendable {
-    /// Nil: the clients of all users together.
+    /// The user, or nil if the quota is shared across all users.
     public let user: Identifier?
-    /// Nil: all clients of the user together.
+    /// The client id, or nil if the quota is shared by all of the user's clients.
     public let clientID: Identifier?
 
     public init(user: Identifier?, clientID: Identifier?) {
@@ -35,7 +36,7 @@ public struct QuotaShare: Hashable, Sendable {
 }
 
 extension QuotaEntity {
-    /// Types of entities.
+    /// The entity type names.
     public static let user = "user"
     public static let clientID = "client-id"
     public static let address = "ip"
@@ -43,7 +44,7 @@ extension QuotaEntity {
 }
 
 extension ClientQuotaRecord {
-    /// Sets a limit of an entity; nil removes it.
+    /// Creates a record that sets one quota of an entity, or removes it if `value` is nil.
     public init(_ entity: QuotaEntity, _ key: String, _ value: Double?) {
         self.init()
         self.entity = entity.parts.map { part in
@@ -59,11 +60,11 @@ extension ClientQuotaRecord {
 }
 
 extension MetadataImage {
-    /// Whether anybody is bounded.
+    /// Whether any quota is configured.
     public var hasQuotas: Bool { !quotas.isEmpty }
 
-    /// The limit that holds for a client, and who shares it. The nearest entity with that limit counts: names go
-    /// before defaults, users before client ids (KIP-55).
+    /// Returns the quota that applies to a client and the group that shares it. The most specific entity wins: names
+    /// take precedence over defaults, and users over client ids (KIP-55).
     public func quota(
         _ limit: QuotaLimit, user: Identifier, clientID: Identifier
     ) -> (value: Double, share: QuotaShare)? {
@@ -86,7 +87,7 @@ extension MetadataImage {
         }
     }
 
-    /// The limit that holds for an address.
+    /// Returns the quota that applies to an IP address, falling back to the default for all addresses.
     ///
     /// - Parameter alias: Another spelling of the address, such as an IPv6 address with all eight groups.
     public func quota(_ limit: QuotaLimit, address: Identifier, alias: Identifier? = nil) -> Double?
@@ -98,7 +99,7 @@ extension MetadataImage {
         return nil
     }
 
-    /// Limits by entity, in the order of the entities.
+    /// Visits each entity with its quotas, in entity order.
     public func forEachQuota(_ body: (QuotaEntity, [(key: String, value: Double)]) -> Void) {
         for (entity, limits) in quotas { body(entity, limits.map { ($0.key, $0.value) }) }
     }

@@ -1,13 +1,13 @@
 public import InternalRecords
 
-/// Which version of each record the cluster's `metadata.version` allows: an older node must be able to read
-/// what is written (raft.md §8).
+/// The version of each metadata record that the cluster's `metadata.version` allows. Records are written in these
+/// versions so that older nodes can read them.
 public struct RecordVersions: Hashable, Sendable {
     private let metadata: MetadataVersion
 
     public init(metadata: MetadataVersion) { self.metadata = metadata }
 
-    /// Those of a cluster whose nodes are all of this build: of each record the highest.
+    /// The highest record versions that this build supports.
     public static let newest = RecordVersions(metadata: .newest)
 
     /// The version to write `record` in.
@@ -20,8 +20,8 @@ public struct RecordVersions: Hashable, Sendable {
         }
     }
 
-    /// The record as this level can tell it. Decisions are made of the same parts at every level; what a level
-    /// has no field for is left out here, before anybody replays it.
+    /// Returns the record without the fields that this `metadata.version` cannot represent. The controller builds
+    /// records the same way at every level, and they are stripped here before any node replays them.
     public func told(_ record: MetadataRecord) -> MetadataRecord {
         switch record {
         case .registerBroker(var broker):
@@ -68,6 +68,6 @@ public struct RecordVersions: Hashable, Sendable {
 }
 
 extension MetadataImage {
-    /// The versions in force at this point of the log.
+    /// The record versions for this image's `metadata.version`.
     public var recordVersions: RecordVersions { RecordVersions(metadata: metadataVersion) }
 }

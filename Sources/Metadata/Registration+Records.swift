@@ -1,7 +1,7 @@
 public import InternalRecords
 internal import Model
 
-/// Registrations from their records, and back.
+/// Conversion between registrations and metadata records.
 extension BrokerRegistration {
     init(_ record: RegisterBrokerRecord) throws(ReplayError) {
         var endpoints: [Endpoint] = []
@@ -25,7 +25,7 @@ extension BrokerRegistration {
             cordonedDirectories: record.cordonedLogDirs.map(sorted))
     }
 
-    /// A record that registers this broker as it is, all its directories online.
+    /// The record for this registration. It lists all registered directories, including offline ones.
     public var record: RegisterBrokerRecord {
         var record = RegisterBrokerRecord()
         record.brokerID = id.rawValue
@@ -54,7 +54,7 @@ extension BrokerRegistration {
         return record
     }
 
-    /// Records that make this registration: those that its own record says are online may not be.
+    /// The records that reproduce this registration. A change record follows if some directories are offline.
     var records: [MetadataRecord] {
         guard !offlineDirectories.isEmpty else { return [.registerBroker(record)] }
         var change = BrokerRegistrationChangeRecord()
@@ -85,7 +85,7 @@ extension ControllerRegistration {
             isReadyToMigrate: record.zkMigrationReady)
     }
 
-    /// A record that registers this controller as it is.
+    /// The record for this registration.
     public var record: RegisterControllerRecord {
         var record = RegisterControllerRecord()
         record.controllerID = id.rawValue

@@ -1,7 +1,7 @@
 public import Model
 
-/// Why a record of the metadata log cannot follow the image it is applied to. Such a log was not written by
-/// a correct controller, or not read in order: a node that meets one must not go on with a guess.
+/// An inconsistency between a metadata record and the image to which it is applied. It means that a faulty controller
+/// wrote the log or that the log was read out of order. The node must not continue replaying.
 public enum ReplayError: Error, Hashable, Sendable {
     case topicExists(name: Identifier, id: TopicID)
     case unknownTopic(TopicID)
@@ -11,7 +11,7 @@ public enum ReplayError: Error, Hashable, Sendable {
     case unknownBroker(BrokerID)
     case wrongBrokerEpoch(BrokerID, have: BrokerEpoch, told: BrokerEpoch)
     case unknownController(BrokerID)
-    /// Not one directory per replica.
+    /// The number of directories differs from the number of replicas.
     case directoriesDoNotMatch(PartitionKey, replicas: Int, directories: Int)
     case invalidRecoveryState(PartitionKey, Int8)
     case invalidSecurityProtocol(Int16)

@@ -1,8 +1,9 @@
 public import Model
 
-/// Who a quota applies to: pairs of entity type and name, the name nil for the default (KIP-546).
+/// The entity to which a client quota applies: pairs of entity type and name, where a nil name is the default
+/// (KIP-546).
 public struct QuotaEntity: Hashable, Sendable {
-    /// One pair: `user`, `client-id` or `ip`, and whom.
+    /// An entity type (`user`, `client-id` or `ip`) and a name.
     public struct Part: Hashable, Sendable {
         public let type: String
         public let name: Identifier?
@@ -32,7 +33,7 @@ extension QuotaEntity: OrderedKey {
     }
 }
 
-/// A user's credential for one SCRAM mechanism.
+/// The key of a SCRAM credential: a user name and a mechanism.
 public struct ScramKey: Hashable, Sendable {
     public let user: Identifier
     /// 1 is SCRAM-SHA-256, 2 is SCRAM-SHA-512.

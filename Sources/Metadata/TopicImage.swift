@@ -4,7 +4,7 @@ public import Model
 public struct TopicImage: Equatable, Sendable {
     public let name: Identifier
     public let id: TopicID
-    /// By number; numbers are dense from 0 in every topic a controller made.
+    /// The partitions by index. The controller always numbers them consecutively from 0.
     public internal(set) var partitions = PersistentMap<Int32, PartitionImage>()
 
     public init(name: Identifier, id: TopicID) {
@@ -15,10 +15,10 @@ public struct TopicImage: Equatable, Sendable {
     /// Number of partitions.
     public var partitionCount: Int { partitions.count }
 
-    /// The partition of that number.
+    /// Returns the partition with the given index.
     public func partition(_ number: Int32) -> PartitionImage? { partitions[number] }
 
-    /// Visits all partitions in ascending order. Cheaper than walking `partitions` from another room.
+    /// Visits all partitions in ascending order. This is faster than iterating `partitions` from another module.
     public func forEachPartition<E: Error>(
         _ body: (Int32, PartitionImage) throws(E) -> Void
     ) throws(E) {

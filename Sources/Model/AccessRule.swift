@@ -1,4 +1,4 @@
-/// What kind of thing an access rule is about (KIP-11, 140, 373), by its number on the wire and in records.
+/// The resource type of an ACL (KIP-11, 140, 373; Kafka's `ResourceType`). The raw value is the wire and record code.
 public enum AccessResourceKind: Int8, CaseIterable, Sendable {
     case any = 1
     case topic = 2
@@ -8,22 +8,22 @@ public enum AccessResourceKind: Int8, CaseIterable, Sendable {
     case delegationToken = 6
     case user = 7
 
-    /// The one resource of the kind `cluster`.
+    /// The name of the single `cluster` resource.
     public static let clusterName: Identifier = "kafka-cluster"
 }
 
-/// How the name of a rule's resource is meant (KIP-290).
+/// The way in which an ACL's resource name is matched (KIP-290; Kafka's `PatternType`).
 public enum AccessPattern: Int8, CaseIterable, Sendable {
     case any = 1
-    /// Only in filters: every rule that holds for a resource of the name.
+    /// Valid only in filters: selects every ACL that applies to the named resource.
     case match = 2
-    /// The name itself; `*` is every name.
+    /// Matches the exact name. `*` matches every name.
     case literal = 3
-    /// Every name that begins so.
+    /// Matches every name with this prefix.
     case prefixed = 4
 }
 
-/// What somebody wants to do to a resource.
+/// An operation that an ACL allows or denies (Kafka's `AclOperation`).
 public enum AccessOperation: Int8, CaseIterable, Sendable {
     case any = 1
     case all = 2
@@ -42,19 +42,19 @@ public enum AccessOperation: Int8, CaseIterable, Sendable {
     case twoPhaseCommit = 15
 }
 
-/// Whether a rule allows or denies. What is denied is not allowed by any other rule.
+/// The permission type of an ACL (Kafka's `AclPermissionType`). A deny takes precedence over any allow.
 public enum AccessPermission: Int8, CaseIterable, Sendable {
     case any = 1
     case deny = 2
     case allow = 3
 }
 
-/// One rule: who, from where, may or may not do what to which resources.
+/// An ACL, which allows or denies an operation on resources for a principal and host (Kafka's `AclBinding`).
 public struct AccessRule: Hashable, Sendable {
     public let kind: AccessResourceKind
     public let name: Identifier
     public let pattern: AccessPattern
-    /// As `User:ann`; `User:*` is everybody.
+    /// The principal, such as `User:ann`. `User:*` matches all users.
     public let principal: Identifier
     /// The address of a client, or a network such as `10.0.0.0/8` (KIP-1276); `*` is every address.
     public let host: Identifier
@@ -75,7 +75,7 @@ public struct AccessRule: Hashable, Sendable {
         self.permission = permission
     }
 
-    /// A rule as it comes over the wire or out of a record; nil if a number in it is not known.
+    /// Creates an ACL from its wire or record codes. Returns nil if any code is unknown.
     public init?(
         kind: Int8, name: Identifier, pattern: Int8, principal: Identifier, host: Identifier,
         operation: Int8,
@@ -90,7 +90,7 @@ public struct AccessRule: Hashable, Sendable {
             permission, principal, from: host, operation, on: kind, name, pattern: pattern)
     }
 
-    /// What the rule is about, in the order of lists.
+    /// The resource pattern of an ACL (Kafka's `ResourcePattern`). Listings sort by type, name and pattern type.
     public struct Resource: Hashable, Comparable, Sendable {
         public let kind: AccessResourceKind
         public let name: Identifier
@@ -110,15 +110,15 @@ public struct AccessRule: Hashable, Sendable {
 
     public var resource: Resource { Resource(kind: kind, name: name, pattern: pattern) }
 
-    /// Stands for every name, principal or address.
+    /// The wildcard that matches every name, principal or host.
     public static let wildcard: Identifier = "*"
-    /// Everybody.
+    /// The principal that matches all users.
     public static let everybody: Identifier = "User:*"
-    /// Who connects without saying who he is.
+    /// The principal of unauthenticated clients.
     public static let anonymous: Identifier = "User:ANONYMOUS"
 }
 
-/// Which rules are meant. What is nil or `any` may be anything.
+/// A filter that selects ACLs (Kafka's `AclBindingFilter`). A field that is nil or `any` matches every value.
 public struct AccessFilter: Hashable, Sendable {
     public var kind: AccessResourceKind
     public var name: Identifier?
@@ -159,7 +159,7 @@ public struct AccessFilter: Hashable, Sendable {
 }
 
 extension AccessRule {
-    /// Whether the rule is about the resource of that name, if the kind is right.
+    /// Returns true if the ACL's resource pattern matches `name`. The resource type is not checked.
     public func covers(_ name: Identifier) -> Bool {
         switch pattern {
         case .prefixed: name.hasPrefix(self.name)

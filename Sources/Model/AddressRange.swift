@@ -1,10 +1,10 @@
-/// A network of addresses, as `10.0.0.0/8` or `2001:db8::/32` (KIP-1276).
+/// An IP network in CIDR notation, such as `10.0.0.0/8` or `2001:db8::/32` (KIP-1276).
 public struct AddressRange: Hashable, Sendable {
     private let network: [UInt8]
-    /// How many bits an address has in common with the network.
+    /// The prefix length in bits.
     private let prefix: Int
 
-    /// Nil if it is none. Bits behind the prefix say nothing.
+    /// Parses CIDR notation. Returns nil for invalid input. Address bits beyond the prefix are ignored.
     public init?(_ text: String) {
         let parts = text.split(separator: "/", omittingEmptySubsequences: false)
         guard parts.count == 2, let prefix = Int(parts[1]), String(prefix) == parts[1] else {
@@ -16,7 +16,7 @@ public struct AddressRange: Hashable, Sendable {
         self.prefix = prefix
     }
 
-    /// Whether the address, in digits, lies in the network. One of IPv4 lies in none of IPv6.
+    /// Returns true if the numeric IP address is in the network. An IPv4 address is never in an IPv6 network.
     public func contains(_ address: String) -> Bool {
         let bytes = InternetAddress.bytes(of: address)
         guard bytes.count == network.count else { return false }

@@ -1,5 +1,5 @@
 extension Array {
-    /// The first index whose element satisfies a condition that, once true, stays true; `endIndex` if none does.
+    /// Returns the first index at which the monotonic predicate `isAfter` is true, or `endIndex`, by binary search.
     @inlinable public func firstIndexAfter(_ isAfter: (Element) -> Bool) -> Int {
         var low = 0
         var high = count

@@ -1,7 +1,7 @@
-/// Lengths of time as ISO 8601 and Java write them.
+/// A parser for ISO 8601 durations, as Java's `Duration` writes them.
 public enum DurationText {
-    /// `PnDTnHnMnS`, each part optional, the seconds with a fraction; a sign before `P` or a number. Nil for
-    /// anything else.
+    /// Parses `PnDTnHnMnS`. Each part is optional, the seconds may have a fraction, and a sign may precede `P` or any
+    /// number. Returns nil for other input.
     public static func parse(_ text: String) -> Duration? {
         var rest = text.uppercased()[...]
         var sign: Int64 = 1
@@ -32,7 +32,7 @@ public enum DurationText {
     private static func length(
         _ number: Substring, seconds: Int64, mayBeFraction: Bool
     ) -> Duration? {
-        // Ten digits of the largest unit are far beyond any log, and far below an overflow.
+        // Ten digits cover far more than the age of any log and cannot overflow, even for days.
         guard number.count <= 10, !number.isEmpty else { return nil }
         if let whole = Int64(number) { return .seconds(whole * seconds) }
         guard mayBeFraction, let fraction = Double(number), fraction.isFinite else { return nil }

@@ -1,6 +1,6 @@
-/// Kafka's error codes: the one table of code, name and what a client should do.
+/// A Kafka protocol error code, with its name and retry behaviour (Kafka's `Errors`).
 ///
-/// A struct, not an enum, so that a code of a newer peer survives being passed on.
+/// This is a struct rather than an enum, so that an unknown code from a newer peer can be forwarded unchanged.
 public struct ErrorCode: Hashable, Sendable, RawRepresentable {
     public let rawValue: Int16
     @inlinable public init(rawValue: Int16) { self.rawValue = rawValue }
@@ -146,13 +146,13 @@ public struct ErrorCode: Hashable, Sendable, RawRepresentable {
 }
 
 extension ErrorCode: CustomStringConvertible {
-    /// What a client does with the code.
+    /// The way in which a client handles the error.
     public enum Advice: Sendable {
-        /// Give the error to the application.
+        /// Report the error to the application.
         case fail
         /// Send the same request again.
         case retry
-        /// Ask for new metadata or a new coordinator first.
+        /// Refresh the metadata or find the coordinator again, then retry.
         case refreshAndRetry
     }
 
@@ -313,10 +313,10 @@ extension ErrorCode: CustomStringConvertible {
         .controllerIdNotRegistered: Entry(name: "CONTROLLER_ID_NOT_REGISTERED", advice: .fail),
     ]
 
-    /// Kafka's name of the code, `UNKNOWN(n)` for one of a newer peer.
+    /// Kafka's name for the code, or `UNKNOWN(n)` if this build does not know it.
     public var name: String { Self.table[self]?.name ?? "UNKNOWN(\(rawValue))" }
 
-    /// What a client should do; unknown codes are not retried.
+    /// The way in which a client handles this code. Unknown codes are not retried.
     public var advice: Advice { Self.table[self]?.advice ?? .fail }
 
     public var description: String { name }

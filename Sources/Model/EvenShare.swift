@@ -1,13 +1,13 @@
-/// How many things each of several takers may have, so that no two differ by more than one.
+/// The quotas for distributing items evenly among members, so that no two members differ by more than one item.
 public struct EvenShare: Equatable, Sendable {
     private let each: Int
-    /// Takers that may still have one more.
+    /// The number of members that may still receive one item more than `each`.
     private var extra: Int
 
     /// - Parameters:
-    ///   - total: what is there, what takers have already included.
-    ///   - counts: what each taker has already, which may be more than its share.
-    /// - Precondition: there is a taker.
+    ///   - total: the number of items, including those that are already assigned.
+    ///   - counts: the number of items that each member already has, which may exceed its quota.
+    /// - Precondition: `counts` is not empty.
     public init(of total: Int, having counts: [Int]) {
         precondition(!counts.isEmpty, "somebody takes")
         let (each, extra) = total.quotientAndRemainder(dividingBy: counts.count)
@@ -15,7 +15,7 @@ public struct EvenShare: Equatable, Sendable {
         self.extra = max(extra - counts.count { $0 > each }, 0)
     }
 
-    /// Whether a taker that has `count` things may have another; that is then counted.
+    /// Returns true if a member with `count` items may receive another, and counts that item as assigned.
     public mutating func takes(having count: Int) -> Bool {
         if count < each { return true }
         guard count == each, extra > 0 else { return false }

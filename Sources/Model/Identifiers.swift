@@ -1,11 +1,11 @@
-/// A node of the cluster: broker, controller or both share one number space (`node.id`).
+/// The id of a node (`node.id`). Brokers and controllers share one id space.
 public struct BrokerID: Hashable, Comparable, Sendable, RawRepresentable {
     public let rawValue: Int32
     @inlinable public init(rawValue: Int32) { self.rawValue = rawValue }
     @inlinable public init(_ rawValue: Int32) { self.rawValue = rawValue }
     @inlinable public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
 
-    /// -1, which the wire uses for "nobody".
+    /// -1, which means "no node" on the wire.
     public static let none = BrokerID(-1)
 }
 
@@ -25,7 +25,7 @@ public struct Offset: Hashable, Comparable, Sendable, RawRepresentable {
     public static let none = Offset(-1)
 }
 
-/// Which leadership of a partition: followers truncate by it, clients are fenced by it (KIP-101, 320).
+/// The leader epoch of a partition. Followers use it for truncation, and brokers to fence clients (KIP-101, 320).
 public struct LeaderEpoch: Hashable, Comparable, Sendable, RawRepresentable {
     public let rawValue: Int32
     @inlinable public init(rawValue: Int32) { self.rawValue = rawValue }
@@ -34,11 +34,11 @@ public struct LeaderEpoch: Hashable, Comparable, Sendable, RawRepresentable {
     @inlinable public var next: Self { Self(rawValue + 1) }
 
     public static let zero = LeaderEpoch(0)
-    /// -1: no check wanted, or unknown.
+    /// -1: the epoch is unknown, or the request skips the epoch check.
     public static let none = LeaderEpoch(-1)
 }
 
-/// Which leadership of the metadata quorum (Raft §5.1). The wire calls it the leader epoch.
+/// The Raft term of the metadata quorum (Raft §5.1). The wire protocol calls it the leader epoch.
 public struct Term: Hashable, Comparable, Sendable, RawRepresentable {
     public let rawValue: Int32
     @inlinable public init(rawValue: Int32) { self.rawValue = rawValue }
@@ -60,7 +60,7 @@ public struct PartitionEpoch: Hashable, Comparable, Sendable, RawRepresentable {
     public static let zero = PartitionEpoch(0)
 }
 
-/// Which registration of a broker: the offset of its registration record in the metadata log.
+/// The epoch of a broker registration, which is the offset of its registration record in the metadata log.
 public struct BrokerEpoch: Hashable, Comparable, Sendable, RawRepresentable {
     public let rawValue: Int64
     @inlinable public init(rawValue: Int64) { self.rawValue = rawValue }
@@ -71,7 +71,7 @@ public struct BrokerEpoch: Hashable, Comparable, Sendable, RawRepresentable {
     public static let none = BrokerEpoch(-1)
 }
 
-/// An idempotent or transactional producer (KIP-98).
+/// The id of an idempotent or transactional producer (KIP-98).
 public struct ProducerID: Hashable, Comparable, Sendable, RawRepresentable {
     public let rawValue: Int64
     @inlinable public init(rawValue: Int64) { self.rawValue = rawValue }

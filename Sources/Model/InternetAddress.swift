@@ -1,7 +1,7 @@
-/// Addresses as connections tell theirs: limits on them are found by comparing text.
+/// Helpers for numeric IP addresses in the form that connections report. Per-address limits compare this text form.
 public enum InternetAddress {
-    /// Whether `text` is an address in digits, for which nobody has to be asked: four numbers for IPv4, colons and
-    /// small hexadecimal digits for IPv6.
+    /// Returns true if `text` is a numeric address that needs no DNS lookup: four decimal numbers for IPv4, or colons
+    /// and lowercase hexadecimal digits for IPv6.
     public static func isInDigits(_ text: String) -> Bool {
         if text.utf8.contains(UInt8(ascii: ":")) {
             return text.utf8.allSatisfy { "0123456789abcdef:.".utf8.contains($0) }
@@ -11,7 +11,7 @@ public enum InternetAddress {
             && parts.allSatisfy { part in UInt8(part).map { String($0) == part } ?? false }
     }
 
-    /// An IPv4 address in digits as four bytes, an IPv6 address as sixteen; none for anything else.
+    /// Parses a numeric address into 4 bytes (IPv4) or 16 bytes (IPv6). Returns an empty array for invalid input.
     public static func bytes(of text: String) -> [UInt8] {
         if text.utf8.contains(UInt8(ascii: ":")) {
             return groups(of: text).flatMap { [UInt8($0 >> 8), UInt8(truncatingIfNeeded: $0)] }
@@ -21,7 +21,7 @@ public enum InternetAddress {
         return parts.count == 4 && bytes.count == 4 ? bytes : []
     }
 
-    /// The eight groups of an IPv6 address, `::` filled with zeros; none if it is not one.
+    /// Parses the eight groups of an IPv6 address, expanding `::` to zeros. Returns an empty array for invalid input.
     private static func groups(of text: String) -> [UInt16] {
         var parts = text.prefix { $0 != "%" }
             .split(separator: ":", omittingEmptySubsequences: false)

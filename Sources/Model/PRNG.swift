@@ -1,4 +1,5 @@
-/// A seeded generator (xoshiro256**, Blackman and Vigna 2018): one seed, one sequence, on every machine.
+/// A seeded random number generator (xoshiro256**, Blackman and Vigna 2018). A given seed produces the same sequence on
+/// every machine.
 public struct PRNG: RandomNumberGenerator, Sendable {
     private var state: (UInt64, UInt64, UInt64, UInt64)
 
@@ -31,7 +32,7 @@ public struct PRNG: RandomNumberGenerator, Sendable {
     /// A number in `0..<bound`. `bound` must be positive.
     public mutating func below(_ bound: Int) -> Int { Int.random(in: 0..<bound, using: &self) }
 
-    /// A duration in `[base, 2 × base)`: how Raft draws its election timeouts.
+    /// Returns a random duration in `[base, 2 × base)`, as Raft uses for election timeouts.
     public mutating func jittered(_ base: Duration) -> Duration {
         let nanoseconds = max(base.inNanoseconds, 1)
         return .nanoseconds(nanoseconds + Int64.random(in: 0..<nanoseconds, using: &self))

@@ -1,9 +1,10 @@
-/// Splits the partitions of topics that are consumed together into ranges.
+/// The range assignment of the partitions of topics that are consumed together.
 public enum RangeShare {
-    /// Numbers of partitions by taker, ascending: neighbours, and for the first takers one more. Where some partitions
-    /// are near a taker and others are not (KIP-881), each takes of the near ones first.
+    /// Returns the sorted partition numbers for each of `takers` members. Each member gets a contiguous range, and the
+    /// first members get one extra partition each. With rack awareness (KIP-881), partitions in a member's rack are
+    /// assigned first.
     ///
-    /// - Parameter isNear: whether a partition has a replica where a taker is.
+    /// - Parameter isNear: returns true if the partition has a replica in the member's rack.
     public static func split(
         _ count: Int32, among takers: Int, isNear: (_ taker: Int, _ partition: Int32) -> Bool
     ) -> [[Int32]] {

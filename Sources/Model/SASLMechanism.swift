@@ -1,17 +1,17 @@
-/// How somebody proves who he is (RFC 4422), as far as it is served.
+/// A supported SASL authentication mechanism (RFC 4422).
 public enum SASLMechanism: Hashable, Sendable {
     /// Name and password (RFC 4616).
     case plain
-    /// That one knows the password, without telling it (RFC 5802).
+    /// A challenge-response proof of the password, which is never sent (RFC 5802).
     case scram(ScramMechanism)
     /// A signed token of a third party (RFC 7628).
     case oauthBearer
 
-    /// In the order in which they are told.
+    /// All mechanisms, in the order in which they are advertised.
     public static let all: [SASLMechanism] =
         [.plain] + ScramMechanism.allCases.map { SASLMechanism.scram($0) } + [.oauthBearer]
 
-    /// As SASL calls it.
+    /// The SASL mechanism name.
     public var name: String {
         switch self {
         case .plain: "PLAIN"

@@ -1,9 +1,9 @@
-/// How a SCRAM credential is hashed (RFC 5802, 7677), by the number it has in requests and records.
+/// The hash algorithm of a SCRAM credential (RFC 5802, 7677). The raw value is its code in requests and records.
 public enum ScramMechanism: Int8, CaseIterable, Sendable {
     case sha256 = 1
     case sha512 = 2
 
-    /// As SASL calls it.
+    /// The SASL mechanism name.
     public var name: String {
         switch self {
         case .sha256: "SCRAM-SHA-256"
@@ -16,6 +16,6 @@ public enum ScramMechanism: Int8, CaseIterable, Sendable {
         self = found
     }
 
-    /// Rounds of hashing that a password may take: with fewer it is cheap to guess, with more dear to check.
+    /// The allowed iteration counts. Fewer make guessing a password cheap, and more make verification expensive.
     public static let iterations: ClosedRange<Int32> = 4096...16384
 }

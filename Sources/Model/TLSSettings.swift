@@ -1,20 +1,20 @@
-/// What one end of encrypted streams shows of itself, whom it believes and what it speaks: the values of Kafka's
-/// `ssl.*` settings. It holds keys and passwords, so it is never printed.
+/// The TLS configuration of one endpoint, from Kafka's `ssl.*` settings: its key store, trust store, protocol versions
+/// and cipher suites. It contains keys and passwords, so it must never be printed.
 public struct TLSSettings: Hashable, Sendable {
-    /// Keys or certificates, and where they are kept.
+    /// The source of a key store or trust store.
     public enum Store: Hashable, Sendable {
         /// A PEM file. The password is the private key's.
         case pemFile(String, password: String?)
-        /// The same as text.
+        /// Inline PEM text. The password is the private key's.
         case pemText(String, password: String?)
-        /// A PKCS#12 file. That is what keytool writes, whatever the file is called.
+        /// A PKCS#12 file, which is the format that keytool writes regardless of the file extension.
         case pkcs12File(String, password: String?)
     }
 
-    /// Whether a server wants to know who connects [`ssl.client.auth`].
+    /// The server's policy for client certificates (`ssl.client.auth`).
     public enum ClientCertificate: String, Hashable, Sendable {
         case none
-        /// Asked for; who has none may connect all the same.
+        /// The server requests a certificate, but also accepts clients without one.
         case requested
         case required
     }
@@ -24,21 +24,23 @@ public struct TLSSettings: Hashable, Sendable {
         case tls13 = "TLSv1.3"
     }
 
-    /// The private key and its certificates, the own one first. A server has one.
+    /// The key store: the private key and its certificate chain, leaf certificate first. A server requires one.
     public var keys: Store?
-    /// Whose certificates are believed; nil for the authorities that the machine trusts.
+    /// The trust store, or nil to use the system's certificate authorities.
     public var trusted: Store?
     public var clientCertificate = ClientCertificate.none
     public var versions = Set(Version.allCases)
-    /// Names of the standard (`TLS_AES_256_GCM_SHA384`), the preferred one first; empty for the library's choice.
+    /// Standard cipher suite names (`TLS_AES_256_GCM_SHA384`) in order of preference. Empty uses the library's
+    /// defaults.
     public var cipherSuites: [String] = []
-    /// Whether `trusted` must believe the own certificate: nodes that share settings refuse each other otherwise.
+    /// Whether the endpoint's own certificate must validate against `trusted`. Otherwise nodes that share these
+    /// settings would reject each other.
     public var believesItself = false
-    /// Whether a server's certificate must name the host that was connected to.
+    /// Whether hostname verification of the server's certificate is enabled.
     public var checksHostNames = true
-    /// Whether a renewed certificate may have another subject [`ssl.allow.dn.changes`].
+    /// Whether a reloaded certificate may have a different subject (`ssl.allow.dn.changes`).
     public var allowsOtherSubject = false
-    /// Whether a renewed certificate may lack names that the old one had [`ssl.allow.san.changes`].
+    /// Whether a reloaded certificate may omit subject alternative names of the old one (`ssl.allow.san.changes`).
     public var allowsFewerNames = false
 
     public init() {}

@@ -4,7 +4,7 @@ public struct Instant: Hashable, Comparable, Sendable {
 
     @inlinable public init(nanoseconds: Int64) { self.nanoseconds = nanoseconds }
     @inlinable public static func < (a: Self, b: Self) -> Bool { a.nanoseconds < b.nanoseconds }
-    /// As late as can be told where the sum is later: a limit of "for ever" is a valid setting.
+    /// Adds a duration, saturating on overflow, because an effectively infinite timeout is a valid setting.
     @inlinable
     public static func + (a: Self, b: Duration) -> Self {
         let length = b.inNanoseconds
@@ -24,7 +24,7 @@ public struct Instant: Hashable, Comparable, Sendable {
     }
 
     public static let zero = Instant(nanoseconds: 0)
-    /// Later than anything: the deadline of what does not expire.
+    /// The latest possible instant, used as a deadline that never expires.
     public static let distantFuture = Instant(nanoseconds: .max)
 }
 
@@ -34,14 +34,14 @@ public struct Timestamp: Hashable, Comparable, Sendable, RawRepresentable {
     @inlinable public init(rawValue: Int64) { self.rawValue = rawValue }
     @inlinable public init(_ rawValue: Int64) { self.rawValue = rawValue }
     @inlinable public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
-    /// As late as can be told where the sum is later: lengths are what requests and settings say.
+    /// Adds a duration, saturating on overflow, because durations come from requests and settings.
     @inlinable
     public static func + (a: Self, b: Duration) -> Self {
         let length = b.inMilliseconds
         let (sum, isTooLarge) = a.rawValue.addingReportingOverflow(length)
         return Self(isTooLarge ? (length < 0 ? .min : .max) : sum)
     }
-    /// Exact, however far apart: times are what records say.
+    /// Returns the exact difference. It cannot overflow, because timestamps from records may have any value.
     @inlinable
     public static func - (a: Self, b: Self) -> Duration {
         .milliseconds(a.rawValue) - .milliseconds(b.rawValue)
@@ -55,7 +55,7 @@ extension Duration {
     /// The length in whole nanoseconds; lengths of over 292 years count as 292 years.
     @inlinable
     public var inNanoseconds: Int64 {
-        // Up to nine seconds one division of machine words does it.
+        // Fast path: durations of up to nine seconds need only a 64-bit division.
         if let short = Int64(exactly: attoseconds) { return short / 1_000_000_000 }
         return Int64(clamping: attoseconds / 1_000_000_000)
     }
@@ -67,7 +67,7 @@ extension Duration {
         return Int64(clamping: attoseconds / 1_000_000_000_000_000)
     }
 
-    /// The pause after `failures` more failed attempts than the first: each doubles it, up to `most`.
+    /// Returns the exponential backoff: this duration doubled `failures` times, capped at `most`.
     public func doubled(_ failures: Int, upTo most: Duration) -> Duration {
         let factor = 1 << min(failures, 20)
         // The comparison comes first, because the product of a large configured backoff can overflow.

@@ -1,4 +1,4 @@
-/// A partition by its topic's name.
+/// A partition, identified by topic name and partition number.
 public struct TopicPartition: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let topic: Identifier
     public let partition: Int32
@@ -9,7 +9,7 @@ public struct TopicPartition: Hashable, Comparable, Sendable, CustomStringConver
         self.partition = partition
     }
 
-    /// As Kafka shows it and names its directory: `orders-3`.
+    /// The form that Kafka uses in messages and directory names: `orders-3`.
     public var description: String { "\(topic)-\(partition)" }
 
     public static func < (a: Self, b: Self) -> Bool {
@@ -20,7 +20,7 @@ public struct TopicPartition: Hashable, Comparable, Sendable, CustomStringConver
     public static let metadata = TopicPartition("__cluster_metadata", 0)
 }
 
-/// A partition by its topic's id: what the broker's tables are keyed by.
+/// A partition, identified by topic id and partition number. The broker uses it as the key of its tables.
 public struct PartitionKey: Hashable, Sendable, CustomStringConvertible {
     public let topicID: TopicID
     public let partition: Int32
@@ -34,7 +34,7 @@ public struct PartitionKey: Hashable, Sendable, CustomStringConvertible {
     public var description: String { "\(topicID)-\(partition)" }
 }
 
-/// A voter or observer of the quorum: a wiped directory is another replica (KIP-853).
+/// The identity of a quorum voter or observer. A node with a wiped directory is a different replica (KIP-853).
 public struct ReplicaKey: Hashable, Sendable, CustomStringConvertible {
     public let id: BrokerID
     /// `.unassigned` where it is not known (static voters).
@@ -49,7 +49,7 @@ public struct ReplicaKey: Hashable, Sendable, CustomStringConvertible {
     public var description: String { "\(id.rawValue)@\(directoryID)" }
 }
 
-/// A point in a log that belongs to an epoch: snapshots, divergence and epoch ends are told in it.
+/// An offset with its leader epoch. It identifies snapshots, points of divergence and the ends of epochs.
 public struct OffsetAndEpoch: Hashable, Comparable, Sendable {
     public let offset: Offset
     public let epoch: LeaderEpoch
@@ -67,7 +67,7 @@ public struct OffsetAndEpoch: Hashable, Comparable, Sendable {
     }
 }
 
-/// A listener's address as clients are told it.
+/// The advertised address of a listener.
 public struct Endpoint: Hashable, Sendable, CustomStringConvertible {
     /// Name of the listener, upper case.
     public let listener: String
@@ -88,20 +88,20 @@ public struct Endpoint: Hashable, Sendable, CustomStringConvertible {
     public var description: String { "\(listener)://\(host):\(port)" }
 }
 
-/// How a listener is secured, with its number on the wire.
+/// The security protocol of a listener. The raw value is its wire code.
 public enum SecurityProtocol: Int16, Sendable, CaseIterable {
     case plaintext = 0
     case ssl = 1
     case saslPlaintext = 2
     case saslSSL = 3
 
-    /// Whether its streams go through TLS.
+    /// True if connections use TLS.
     public var isEncrypted: Bool { self == .ssl || self == .saslSSL }
 
-    /// Whether clients say who they are, by SASL.
+    /// True if clients authenticate with SASL.
     public var hasLogins: Bool { self == .saslPlaintext || self == .saslSSL }
 
-    /// As in configuration files.
+    /// The name used in configuration files.
     public var name: String {
         switch self {
         case .plaintext: "PLAINTEXT"

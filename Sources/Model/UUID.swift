@@ -1,6 +1,6 @@
 internal import Bytes
 
-/// 128 bits, most significant half first. Shown as Kafka shows it: url-safe base64 without padding.
+/// A 128-bit identifier (Kafka's `Uuid`). Its text form is URL-safe base64 without padding, as in Kafka.
 public struct UUID: Hashable, Sendable {
     public let high: UInt64
     public let low: UInt64
@@ -17,8 +17,8 @@ public struct UUID: Hashable, Sendable {
     /// Whether this stands for "none".
     @inlinable public var isZero: Bool { high == 0 && low == 0 }
 
-    /// A random UUID of version 4 that is none of the reserved ones and whose text does not begin with a
-    /// dash (a tool would take it for a flag).
+    /// Generates a random version 4 UUID. It is never a reserved value, and its text never starts with a dash, which
+    /// command-line tools would parse as a flag.
     public static func random(_ next: () -> UInt64) -> UUID {
         while true {
             let id = UUID(
@@ -28,7 +28,7 @@ public struct UUID: Hashable, Sendable {
         }
     }
 
-    /// The first hundred values are never handed out (KIP-516, KIP-858).
+    /// True for the first hundred values, which are never generated (KIP-516, KIP-858).
     public var isReserved: Bool { high == 0 && low < 100 }
 
     /// Parses 22 characters of url-safe base64; nil if they are anything else.
@@ -48,19 +48,19 @@ extension UUID: CustomStringConvertible {
     }
 }
 
-/// A topic's identity for life: a topic made anew under the same name has another (KIP-516).
+/// The unique id of a topic. A topic that is recreated with the same name gets a new id (KIP-516).
 public struct TopicID: Hashable, Sendable, CustomStringConvertible {
     public let uuid: UUID
     @inlinable public init(_ uuid: UUID) { self.uuid = uuid }
     public var description: String { uuid.description }
 
-    /// All zero: the topic is named, not identified.
+    /// The zero id, used when a topic is referenced by name only.
     public static let zero = TopicID(.zero)
     /// The id of `__cluster_metadata`.
     public static let metadata = TopicID(UUID(high: 0, low: 1))
 }
 
-/// A log directory's identity: a wiped disk is a new directory (KIP-853, KIP-858).
+/// The unique id of a log directory. A wiped disk gets a new id (KIP-853, KIP-858).
 public struct DirectoryID: Hashable, Sendable, CustomStringConvertible {
     public let uuid: UUID
     @inlinable public init(_ uuid: UUID) { self.uuid = uuid }

@@ -1,10 +1,10 @@
 internal import Platform
 internal import Synchronization
 
-/// An accepted connection on its way from the listener's loop to its own.
+/// An accepted socket that is being handed over to the event loop that will own it.
 final class AcceptedSocket: Sendable {
     let peer: SocketAddress
-    /// Of a stream that was encrypted on another loop.
+    /// The TLS session, if the handshake was completed on another loop.
     let tls: TLSStream?
     private let descriptor: Mutex<OwnedDescriptor?>
 
@@ -16,6 +16,6 @@ final class AcceptedSocket: Sendable {
         self.descriptor = Mutex(consume descriptor)
     }
 
-    /// Gives the socket to its owner. Nil if it has one already.
+    /// Transfers ownership of the socket to the caller. Returns nil if it was already taken.
     func take() -> OwnedDescriptor? { descriptor.withLock { $0.take() } }
 }

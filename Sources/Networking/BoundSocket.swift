@@ -13,13 +13,14 @@ final class BoundSocket: Sendable {
         _ address: SocketAddress, _ options: SocketOptions, isDualStack: Bool
     ) throws(Errno) {
         let socket = try OwnedDescriptor(opening: martlet_socket(address.family))
-        // A restarted node takes its port back at once, while old connections still linger.
+        // Let a restarted node bind its port immediately, while old connections are still in TIME_WAIT.
         try socket.set(SOL_SOCKET, SO_REUSEADDR, 1)
         if address.family == AF_INET6 {
             try socket.set(Int32(IPPROTO_IPV6), IPV6_V6ONLY, isDualStack ? 0 : 1)
         }
         try socket.set(options)
-        // Accepted sockets inherit it; one that began with bbr would go on by the clock.
+        // Accepted sockets inherit the congestion control. A socket that starts with BBR keeps pacing even if it is
+        // switched later.
         socket.sendWithoutPacing(to: address)
         let bound = unsafe address.withPointer { unsafe bind(socket.raw, $0, $1) == 0 ? 0 : errno }
         guard bound == 0 else { throw Errno(bound) }
@@ -27,6 +28,6 @@ final class BoundSocket: Sendable {
         descriptor = consume socket
     }
 
-    /// The port in force.
+    /// The port that the socket is bound to.
     var port: UInt16? { SocketAddress.local(of: raw)?.port }
 }

@@ -3,16 +3,15 @@ internal import Platform
 internal import Ports
 internal import Synchronization
 
-/// Reads that may wait for a disk. Each device has threads of its own, so that one that stalls
-/// holds back only the connections that want something of it. A connection has one read under way
-/// at a time, which bounds the line before each pool.
+/// Thread pools for reads that may block on disk I/O. Each device has its own pool, so a stalled device delays only the
+/// connections that read from it. A connection has at most one read in flight, which bounds each pool's queue.
 final class ColdReads: Sendable {
     private static let threadsPerDevice = 4
 
-    /// Pools by device; nil for files of another kind.
+    /// The pools by device ID. The nil key is for files that have no device ID.
     private let pools = Mutex<[UInt64?: WorkerPool]>([:])
 
-    /// Runs `read` on a thread of the device's pool and answers there.
+    /// Runs `read` on a thread of the device's pool and calls `answer` with the result on the same thread.
     func run(
         device: UInt64?, _ read: @escaping @Sendable () throws(FileError) -> SharedBytes,
         _ answer: @escaping @Sendable (Result<SharedBytes, FileError>) -> Void

@@ -3,7 +3,7 @@ internal import Model
 internal import Platform
 internal import Ports
 
-/// An outgoing connection on its way: which addresses are left to try, and until when.
+/// The state of an outgoing connection attempt: the remaining addresses and the deadline.
 final class ConnectAttempt {
     let host: String
     let port: UInt16
@@ -12,9 +12,9 @@ final class ConnectAttempt {
     var addresses: ArraySlice<SocketAddress> = []
     /// Whether the host resolved to more than one address.
     var hasAlternatives = false
-    /// The limit of the address being tried, or of the look-up.
+    /// The timeout timer for name resolution or for the address being tried.
     var timer: TimerID?
-    /// What went wrong with the last address.
+    /// The error from the most recently tried address.
     var failure: NetworkError?
 
     init(host: String, port: UInt16, deadline: Instant) {
@@ -35,7 +35,7 @@ final class ConnectAttempt {
         if failure == nil || !isUnusable { failure = error(errno) }
     }
 
-    /// Arms the limit of the next step.
+    /// Schedules the timeout for the next step, replacing the previous timer.
     func arm(on loop: EpollLoop, at limit: Instant, _ work: @escaping () -> Void) {
         end(on: loop)
         timer = loop.arm(at: limit, work)

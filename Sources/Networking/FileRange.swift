@@ -1,19 +1,20 @@
 internal import Bytes
 internal import Ports
 
-/// What of a file has still to be sent.
+/// The region of a file that has not been sent yet. A unit is the smallest span that `check` can verify, such as a
+/// record batch.
 struct FileRange {
-    /// So much of what was sent from memory is read at once to find where a unit begins.
+    /// The maximum number of already sent bytes that one read includes in order to find a unit boundary.
     static let leadMax = 1 << 20
 
     let offset: Int64
     let count: Int
-    /// Looks at what comes from the disk.
+    /// Verifies the bytes that are read from disk.
     let check: PieceCheck?
-    /// Where the last unit begins of which that is known, at or below `offset`.
+    /// The last known unit boundary, at or before `offset`.
     let unit: Int64
 
-    /// What is left once `taken` bytes have gone; nil if that is nothing.
+    /// Returns the range that remains after `taken` bytes, or nil if nothing remains.
     func without(_ taken: Int, _ isUnit: Bool) -> FileRange? {
         precondition(taken <= count, "no more than the piece")
         guard taken < count else { return nil }
@@ -22,11 +23,11 @@ struct FileRange {
             offset: next, count: count - taken, check: check, unit: isUnit ? next : unit)
     }
 
-    /// Reads about `step` bytes from the beginning: whole units if they are checked, and more than a step for a unit
-    /// that is larger. Empty where the file ends early. Blocks on the disk.
+    /// Reads about `step` bytes from the start of the range, blocking on disk I/O. With a `check`, it returns whole
+    /// units, so the result can exceed `step` for a large unit. The result is empty if the file ends early.
     ///
-    /// What has already gone from memory since the last known unit is read again, for only there is known where units
-    /// begin.
+    /// Bytes already sent from the page cache since the last known unit boundary are read again, because verification
+    /// must start at a boundary.
     func load(
         about step: Int, path: String,
         checked: (Range<Int64>) -> Void,
@@ -48,7 +49,7 @@ struct FileRange {
                     .failed, operation: "read", path: path, reason: "damaged at \(begin)")
             }
             checked(begin..<begin + Int64(whole))
-            // A unit that the piece cuts at its end is nothing to its reader.
+            // The receiver ignores a truncated unit at the end of the region, so it can be sent unverified.
             let end = size == left ? size : whole
             if begin + Int64(end) > offset { return bytes[Int(offset - begin)..<end] }
             begin += Int64(whole)

@@ -2,21 +2,20 @@ internal import Bytes
 internal import Glibc
 internal import Ports
 
-/// Cuts a byte stream into frames, reading straight to where the bytes will stay.
+/// A decoder that splits a byte stream into frames and reads directly into each frame's final buffer. Kafka's
+/// equivalent is `NetworkReceive`.
 ///
-/// Bytes of a frame that did not arrive whole go to a block of its own, which is also where the
-/// next read puts the rest; only what was read into the arena before the end of the frame was
-/// missed is copied. The block grows with the bytes that really came, of this frame or of the longest before it: a
-/// length is only a claim.
+/// An incomplete frame gets a dedicated buffer, and subsequent reads fill that buffer directly. Only the part that was
+/// already read into the shared arena is copied. The length prefix is untrusted, so the buffer grows in proportion to
+/// the bytes actually received, for this frame or for the longest earlier one.
 struct FrameReader {
-    /// The first block of a frame's own begins with at most this, whatever length the frame claims: most producers'
-    /// requests fit. Pages of it that nothing was written to take no memory.
+    /// The cap on a dedicated buffer's initial size, regardless of the declared frame length. Most produce requests
+    /// fit. Pages that are never written consume no memory.
     static let firstBlockMax = 1 << 20
-    /// A block that is full grows by this factor, up to the frame's length.
+    /// A full buffer grows by this factor, up to the frame length.
     static let growth = 4
-    /// While at least this much of a frame is missing, the arena is offered only
-    /// `arenaShareOfLarge`, because the next frame is likely large too and what lands in the arena
-    /// would have to be copied.
+    /// While at least this many bytes of a frame are missing, a read uses only `arenaShareOfLarge` bytes of the arena.
+    /// The next frame is probably large too, and the part read into the arena would have to be copied.
     static let largeRest = 64 << 10
     static let arenaShareOfLarge = 16 << 10
     static let prefixLength = 4
@@ -30,41 +29,41 @@ struct FrameReader {
     private var filled = 0
     private var length = 0
     private var begun: Int?
-    /// The last frame was too long for the arena, and the next is likely so too.
+    /// Whether the last frame was larger than the arena, in which case the next one probably is too.
     private var wasLong = false
-    /// Of the frames that have come whole in a block of their own. Answers to fetches are as long again and again, and
-    /// growing would copy most of each.
+    /// The length of the longest frame completed in a dedicated buffer. Fetch responses tend to have similar sizes, and
+    /// growing the buffer each time would copy most of each response.
     private var longest = 0
 
     init(_ framing: Framing) { self.framing = framing }
 
-    /// The longest frame from now on; the one under way is not touched.
+    /// Sets the maximum length of subsequent frames. The frame being read is not affected.
     mutating func setLimit(_ limit: Int) {
         if case .lengthPrefixed = framing { framing = .lengthPrefixed(limit: limit) }
     }
 
-    /// The length of a large frame that has begun since this was last called, and is not all here.
+    /// Returns the length of a large, incomplete frame that started since the previous call, if any.
     mutating func takeBegun() -> Int? { begun.take() }
 
     /// Bytes of memory held for an incomplete frame.
     var heldByteCount: Int { storage?.capacity ?? 0 }
 
-    /// How much the next read can bring of an incomplete frame.
+    /// The number of bytes that the next read can add to the incomplete frame.
     var missingByteCount: Int { storage.map { $0.capacity - filled } ?? 0 }
 
-    /// Whether nothing of the next frame is here.
+    /// Whether no byte of the next frame has been received.
     var isBetweenFrames: Bool { storage == nil && prefixCount == 0 }
 
-    /// What looks like the length of a frame and began a TLS alert: the last word of a peer that expected encryption.
+    /// The apparent frame length if the received bytes look like a TLS alert, which a peer that expects TLS sends
+    /// before it disconnects.
     var lengthOfAlert: Int64? {
         storage != nil && length >> 16 == 0x1503 && filled < 16 ? Int64(length) : nil
     }
 
-    /// A length that no frame may have.
+    /// The error for a frame length that is negative or exceeds the limit.
     struct InvalidLength: Error { let length: Int64 }
 
-    /// Says where the next read shall put its bytes: one part or two. Answers with their number and
-    /// size.
+    /// Fills `parts` with one or two buffers for the next read. Returns their count and total size.
     @unsafe
     mutating func prepare(
         _ parts: UnsafeMutablePointer<iovec>, _ arena: inout ReadArena
@@ -82,7 +81,7 @@ struct FrameReader {
                 iov_len: room)
             count = 1
             size = room
-            // Bytes for the arena may come only after the whole frame.
+            // Read into the arena only if the dedicated buffer can hold the rest of the frame.
             if storage.capacity < length { share = 0 }
             if room >= Self.largeRest { share = min(share, Self.arenaShareOfLarge) }
         }
@@ -101,14 +100,14 @@ struct FrameReader {
     private mutating func growIfFull() {
         guard let full = storage, filled == full.capacity else { return }
         let larger = ByteStorage(capacity: min(length, full.capacity * Self.growth))
-        // SAFETY: both blocks are ours alone, and the larger one has room for all of the smaller.
+        // SAFETY: neither buffer is shared, and the new one can hold all bytes of the old one.
         unsafe larger.unsafeMutableBytes.copyMemory(
             from: UnsafeRawBufferPointer(rebasing: full.unsafeMutableBytes[..<filled]))
         storage = larger
     }
 
-    /// Takes in `count` bytes that a read has put where `prepare` said; appends each frame that is
-    /// whole.
+    /// Consumes `count` bytes that were read into the buffers from `prepare`, and appends each complete frame to
+    /// `frames`.
     mutating func received(
         _ count: Int, _ arena: inout ReadArena, _ frames: inout [SharedBytes]
     ) throws(InvalidLength) {
@@ -133,7 +132,7 @@ struct FrameReader {
         arena.use(try cut(arrived, limit: limit, &frames))
     }
 
-    /// Cuts what arrived and answers with the end of the last slice handed out.
+    /// Splits the received bytes into frames. Returns the end offset of the last complete frame.
     private mutating func cut(
         _ arrived: SharedBytes, limit: Int, _ frames: inout [SharedBytes]
     ) throws(InvalidLength) -> Int {
@@ -170,7 +169,7 @@ struct FrameReader {
         }
     }
 
-    /// Moves the beginning of a frame to a block of its own.
+    /// Copies the start of an incomplete frame to a dedicated buffer.
     private mutating func keep(_ beginning: SharedBytes, of claimed: Int) {
         let size = min(claimed, max(Self.firstBlockMax, beginning.count, longest * Self.growth))
         let own = ByteStorage(capacity: size)

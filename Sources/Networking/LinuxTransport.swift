@@ -5,16 +5,16 @@ internal import Platform
 public import Ports
 internal import Synchronization
 
-/// The network of this machine. All loops given to it must be `EpollLoop`s.
+/// The `Transport` implementation backed by Linux sockets. Every loop passed to it must be an `EpollLoop`.
 public final class LinuxTransport: Transport {
     private let services = NetworkServices()
     private let report: @Sendable (TransportTrouble) -> Void
 
-    /// From here on this process ignores SIGPIPE.
+    /// Creates the transport and makes the process ignore SIGPIPE.
     ///
-    /// - Parameter report: hears of trouble, on a loop.
+    /// - Parameter report: Called on an event loop when a listener cannot accept connections.
     public init(report: @escaping @Sendable (TransportTrouble) -> Void = { _ in }) {
-        // `sendfile` has no flag that spares the process a signal when the peer has gone.
+        // `sendfile` has no flag that suppresses SIGPIPE when the peer has disconnected.
         Signals.ignoreBrokenPipes()
         self.report = report
     }
@@ -48,7 +48,7 @@ public final class LinuxTransport: Transport {
 
     // MARK: Listening
 
-    /// Listens on every address of `host`, which is resolved here and may wait for a name server.
+    /// Listens on every address of `host`. This method resolves the name synchronously and may block on DNS.
     public func listen(
         host: String, port: UInt16, options: SocketOptions, loops: [any Loop],
         accept: @escaping @Sendable (any Connection) -> (any ConnectionHandler)?
@@ -79,7 +79,7 @@ public final class LinuxTransport: Transport {
         }
     }
 
-    /// Begins a connection on its loop.
+    /// Starts an accepted connection on its assigned loop.
     private static func adopt(
         _ accepted: AcceptedSocket, _ network: LoopNetwork, _ services: NetworkServices,
         _ options: SocketOptions, _ accept: (any Connection) -> (any ConnectionHandler)?
@@ -111,7 +111,7 @@ public final class LinuxTransport: Transport {
                 sockets.append(try BoundSocket(addresses[index], options, isDualStack: false))
             } catch {
                 failure = error
-                // A family this machine does not speak is left out; a port in use is not.
+                // Skip addresses that this machine does not support, but stop on other errors such as a port in use.
                 if error.code != EADDRNOTAVAIL, error.code != EAFNOSUPPORT { break }
             }
         }
@@ -121,7 +121,7 @@ public final class LinuxTransport: Transport {
         return sockets
     }
 
-    /// All addresses: one IPv6 socket that takes IPv4 too, or IPv4 alone where there is no IPv6.
+    /// Binds the wildcard address with one dual-stack socket, or with an IPv4 socket if IPv6 is unavailable.
     private func bindAll(
         port: UInt16, _ options: SocketOptions, name: String
     ) throws(NetworkError) -> BoundSocket {

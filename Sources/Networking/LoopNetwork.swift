@@ -2,28 +2,28 @@ internal import Bytes
 internal import Glibc
 internal import Platform
 
-/// What all connections of one loop share: the read arena, the gather list, the list of those that
-/// have something to send at the end of the turn. It exists so that a connection at rest owns no
-/// memory for I/O.
+/// The state shared by all connections on one event loop: the read arena, the `iovec` list, and the connections to
+/// flush at the end of the iteration. Because it is shared, an idle connection needs no I/O buffers.
 @safe
 final class LoopNetwork: @unchecked Sendable {
     // SAFETY: everything but `loop` is used on that loop only. `parts` is valid from `init` to
     // `deinit`.
 
-    /// Parts of one gathered write, at most the kernel's IOV_MAX.
+    /// The maximum number of buffers in one vectored write. It must not exceed IOV_MAX.
     static let partsMax = 1024
 
     let loop: EpollLoop
     let parts: UnsafeMutablePointer<iovec>
     var arena = ReadArena()
     var pages = PagePipe()
-    /// The frames of the read under way.
+    /// The frames decoded by the current read.
     var frames: [SharedBytes] = []
 
-    /// Where small pieces become one record of TLS.
+    /// A scratch buffer for coalescing small writes into one TLS record.
     private(set) lazy var recordScratch = ByteStorage(capacity: TLSStream.recordMax)
 
-    /// Steps of handshakes in a turn: each may cost a signature, up to some milliseconds.
+    /// The maximum number of TLS handshake steps per loop iteration. A step may compute a signature, which takes up to
+    /// a few milliseconds.
     private static let handshakesPerTurnMax = 4
     private var shaking: [TCPConnection] = []
 
@@ -37,14 +37,14 @@ final class LoopNetwork: @unchecked Sendable {
 
     deinit { unsafe parts.deallocate() }
 
-    /// Flushes `connection` at the end of this turn. Each asks once per turn.
+    /// Flushes `connection` at the end of this loop iteration. A connection calls this at most once per iteration.
     func flushAtEndOfTurn(_ connection: TCPConnection) {
         if dirty.isEmpty { loop.atEndOfTurn { self.flushAll() } }
         dirty.append(connection)
     }
 
-    /// Has `connection` take the next step of its handshake soon. Those that came before are first, and so is whatever
-    /// else the loop has to do.
+    /// Queues the next TLS handshake step of `connection`. Earlier handshakes and the loop's other pending work run
+    /// first.
     func shakeHands(_ connection: TCPConnection) {
         guard !connection.isInLine else { return }
         connection.isInLine = true
@@ -55,7 +55,7 @@ final class LoopNetwork: @unchecked Sendable {
     private func shakeSomeHands() {
         let some = shaking.prefix(Self.handshakesPerTurnMax)
         shaking.removeFirst(some.count)
-        // Posted first: those that come into line now find it there.
+        // Post the next batch before running this one, so that connections queued meanwhile find it already scheduled.
         if !shaking.isEmpty { loop.post { self.shakeSomeHands() } }
         for connection in some {
             connection.isInLine = false

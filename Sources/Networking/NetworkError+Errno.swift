@@ -3,7 +3,7 @@ internal import Platform
 internal import Ports
 
 extension NetworkError {
-    /// The network error that `errno` means.
+    /// Creates the network error that corresponds to `errno`.
     init(_ errno: Errno, operation: String, address: String) {
         let kind: Kind =
             switch errno.code {

@@ -2,7 +2,8 @@ internal import Platform
 internal import Ports
 internal import Synchronization
 
-/// What connections of all loops share: the threads that may block, and who has which loop.
+/// The state shared by connections on all event loops: the thread pools for blocking work and each loop's
+/// `LoopNetwork`.
 final class NetworkServices: Sendable {
     let resolver = Resolver()
     let failedAddresses = FailedAddresses()

@@ -6,9 +6,10 @@ internal import Platform
 internal import Ports
 internal import Synchronization
 
-/// Keys, certificates and habits of encrypted streams, by OpenSSL. Streams begin with what is in force at that moment.
+/// The OpenSSL implementation of `TLSContext`, holding keys, certificates and protocol settings. A new connection uses
+/// the configuration that is current when it starts. Kafka's equivalent is `SslFactory`.
 final class OpenSSLContext: TLSContext {
-    /// Threads that read stores anew.
+    /// The number of threads that reload key stores and trust stores.
     private static let threadsMax = 1
 
     private let current: Mutex<LoadedTLS>
@@ -49,14 +50,14 @@ final class OpenSSLContext: TLSContext {
     }
 }
 
-/// One state of a context: never changed, and freed with the last stream.
+/// An immutable snapshot of a TLS configuration. The OpenSSL context is freed after its last connection closes.
 @safe
 final class LoadedTLS: @unchecked Sendable {
-    // SAFETY: the library's contexts may be used by many threads once they are filled, which `init` has done. The
-    // pointer is valid from `init` to `deinit`.
+    // SAFETY: an OpenSSL context is thread-safe once it is configured, which `init` does. The pointer is valid from
+    // `init` to `deinit`.
     let context: OpaquePointer
     let settings: TLSSettings
-    /// Tells apart what was read from the stores at different times.
+    /// A hash of the store contents, used to detect whether a reload changed anything.
     let content: Int
     /// The entries of `ssl.cipher.suites` that are ignored. Written only by `init`.
     private(set) var unknownCipherSuites: [String] = []
@@ -105,7 +106,7 @@ final class LoadedTLS: @unchecked Sendable {
             _ = unsafe ctls_trust_system(context)
             return
         }
-        // SAFETY: as with the keys.
+        // SAFETY: OpenSSL reads `count` bytes and copies what it needs.
         let isTaken = unsafe source.bytes.withUnsafeBytes { bytes in
             source.isPEM
                 ? unsafe ctls_trust_pem(context, bytes.baseAddress, bytes.count)
@@ -140,7 +141,7 @@ final class LoadedTLS: @unchecked Sendable {
 
     /// Returns the result of `ctls_offer`.
     private func offer(_ suites: [String]) -> Int {
-        // SAFETY: the names live until all are freed behind the call.
+        // SAFETY: the name copies are freed only after the call returns.
         let names = unsafe suites.map { unsafe strdup($0) }
         defer { unsafe names.forEach { unsafe free($0) } }
         return unsafe names.map { unsafe UnsafePointer($0) }.withUnsafeBufferPointer {
@@ -148,9 +149,10 @@ final class LoadedTLS: @unchecked Sendable {
         }
     }
 
-    // MARK: Renewal
+    // MARK: Reloading
 
-    /// A listener goes on under its name, or clients that were told it would refuse it (KIP-226, 978).
+    /// Checks that the new certificate keeps the subject and alternative names of the previous one. Otherwise clients
+    /// that verify the listener's name would reject it (KIP-226, KIP-978).
     func checkSuccession(after previous: LoadedTLS) throws(TLSError) {
         guard (settings.keys == nil) == (previous.settings.keys == nil) else {
             throw TLSError("ssl.keystore: a key store is not added or removed at run time")
@@ -173,7 +175,7 @@ final class LoadedTLS: @unchecked Sendable {
     var subject: String? { unsafe TLSStream.text(ctls_own_subject(context)) }
 }
 
-/// The bytes of a store, wherever they are.
+/// The contents of a key store or trust store, read from a file or from an inline setting.
 private struct StoreSource {
     /// Magic numbers of Java's old formats, JKS and JCEKS.
     private static let oldFormats: [[UInt8]] = [
@@ -183,7 +185,7 @@ private struct StoreSource {
     let bytes: [UInt8]
     let isPEM: Bool
     let password: String?
-    /// Nil for text in the settings themselves.
+    /// The file path, or nil for PEM text given inline in the configuration.
     let path: String?
 
     static func read(_ store: TLSSettings.Store?) throws(TLSError) -> StoreSource? {
@@ -223,10 +225,10 @@ private struct StoreSource {
         }
     }
 
-    /// Why the library did not take it. Call at once.
+    /// Returns the error that explains why OpenSSL rejected the store. Call it immediately after the failed call.
     func refusal(_ setting: String, _ wanted: String) -> TLSError {
         var words = [CChar](repeating: 0, count: 256)
-        // SAFETY: the library ends the text within the count.
+        // SAFETY: OpenSSL null-terminates the text within the buffer.
         let reason = unsafe words.withUnsafeMutableBufferPointer { buffer in
             unsafe ctls_reason(buffer.baseAddress, buffer.count)
             return unsafe buffer.baseAddress.map { unsafe String(cString: $0) } ?? ""

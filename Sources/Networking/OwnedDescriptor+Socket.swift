@@ -8,8 +8,7 @@ extension OwnedDescriptor {
     /// Takes and clears the socket's pending error; 0 if there is none.
     var pendingError: Int32 { martlet_socket_error(raw) }
 
-    /// Sets what every stream socket here has: answers leave at once, dead peers are found, sizes
-    /// as wished.
+    /// Applies the options for all stream sockets: TCP_NODELAY, keep-alive, the dead-peer timeout and the buffer sizes.
     borrowing func set(_ options: SocketOptions) throws(Errno) {
         try Errno.check(martlet_set_no_delay(raw))
         try Errno.check(martlet_set_keep_alive(raw))
@@ -24,13 +23,13 @@ extension OwnedDescriptor {
         }
     }
 
-    /// Takes the plainest congestion control for a peer on this machine, to which nothing gets lost: what some kernels
-    /// choose (bbr) sends by a clock, which costs half as much again. A refusal costs that, and nothing else.
+    /// Selects Reno congestion control for loopback peers, where no packets are lost. Some kernels default to BBR,
+    /// whose pacing costs about 50% more. A failure affects only performance and is ignored.
     borrowing func sendWithoutPacing(to peer: SocketAddress) {
         if peer.isLoopback { _ = unsafe martlet_set_congestion_control(raw, "reno") }
     }
 
-    /// Sets an option that is a number.
+    /// Sets an integer socket option.
     borrowing func set(_ level: Int32, _ option: Int32, _ value: Int) throws(Errno) {
         let value = Int32(clamping: value)
         try Errno.check(martlet_set_option(raw, level, option, value))

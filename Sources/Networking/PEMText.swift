@@ -1,10 +1,11 @@
-/// Keys and certificates as text (RFC 7468). In a file of properties they often stand in one line, with blanks for line
-/// ends; Kafka reads them, OpenSSL does not.
+/// A normalizer for PEM keys and certificates (RFC 7468). Properties files often contain PEM on one line, with spaces
+/// instead of line breaks. Kafka accepts that form, but OpenSSL does not.
 enum PEMText {
     private static let dashes = Array("-----".utf8)
     private static let lineLength = 64
 
-    /// The same blocks with the line ends that belong there. What is no block is left out; one with headers stays.
+    /// Returns the PEM blocks with standard line breaks. Text outside a block is dropped, and a block with headers is
+    /// not rewrapped.
     static func rewrapped(_ text: [UInt8]) -> [UInt8] {
         var result: [UInt8] = []
         var rest = text[...]
@@ -23,7 +24,7 @@ enum PEMText {
 
     private static let newline = UInt8(ascii: "\n")
 
-    /// Where the label of the next `-----BEGIN label-----` is.
+    /// Returns the range of the label in the next `-----BEGIN label-----` or `-----END label-----` marker.
     private static func block(in text: ArraySlice<UInt8>, _ word: String) -> Range<Int>? {
         guard let mark = find(dashes + Array(word.utf8), in: text) else { return nil }
         guard let end = find(dashes, in: text[mark.upperBound...]) else { return nil }

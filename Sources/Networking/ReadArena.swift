@@ -1,21 +1,20 @@
 internal import Bytes
 
-/// The block into which a loop reads for all its connections.
+/// The read buffer shared by all connections on one event loop.
 ///
-/// A quiet connection owns no read buffer at all: ten thousand of them cost nothing. Frames that
-/// arrive whole are slices of the block. As long as nobody keeps one, the same block is filled
-/// again from its start and stays in the processor's cache; otherwise reading goes on behind the
-/// last slice until the block is used up.
+/// An idle connection therefore needs no read buffer. Frames that arrive complete are slices of this buffer. If no
+/// slice is retained, the buffer is reused from the start and stays in the CPU cache. Otherwise reads continue after
+/// the last slice until the buffer is used up.
 struct ReadArena {
-    /// One read brings at most so much, and one small frame that is kept holds at most so much.
+    /// The buffer size. It bounds both a single read and the memory that one retained small frame can pin.
     static let blockSize = 256 << 10
-    /// With less room left than this, a new block is begun.
+    /// A new buffer is allocated when fewer than this many bytes are free.
     static let roomMin = 64 << 10
 
     private(set) var block = ByteStorage(capacity: ReadArena.blockSize)
     private(set) var used = 0
 
-    /// Makes sure that there is room worth a read.
+    /// Ensures that at least `roomMin` bytes are free for the next read.
     mutating func makeRoom() {
         if Self.blockSize - used < Self.roomMin {
             block = ByteStorage(capacity: Self.blockSize)
@@ -23,7 +22,7 @@ struct ReadArena {
         }
     }
 
-    /// Bytes that can be read behind what is used.
+    /// The number of free bytes after the used part.
     var room: Int { Self.blockSize - used }
 
     /// Marks the next `count` bytes as handed out.
@@ -32,7 +31,7 @@ struct ReadArena {
         used += count
     }
 
-    /// Begins anew if nobody holds a slice any more.
+    /// Resets the buffer to its start if no slice of it is retained.
     mutating func recycle() {
         if used > 0, block.isUnshared() { used = 0 }
     }

@@ -3,9 +3,9 @@ internal import Platform
 internal import Ports
 internal import Synchronization
 
-/// Names to addresses, by the C library: hosts file, DNS, whatever the machine is set up for.
+/// A host name resolver that uses `getaddrinfo`, and therefore the system's hosts file and DNS configuration.
 final class Resolver: Sendable {
-    /// Look-ups under way at once; a name server that is down holds each of them for many seconds.
+    /// The maximum number of concurrent lookups. An unreachable name server blocks each lookup for many seconds.
     private static let threadsMax = 8
 
     private let pool = WorkerPool(name: "resolver", threadsMax: Resolver.threadsMax)
@@ -34,9 +34,9 @@ final class Resolver: Sendable {
     }
 
     enum Mode {
-        /// Only addresses in digits: never waits.
+        /// Accepts only IP address literals and never blocks.
         case numeric
-        /// Names too: may wait for a name server.
+        /// Also accepts host names and may block on DNS.
         case names
     }
 
@@ -58,7 +58,7 @@ final class Resolver: Sendable {
         var addresses: [SocketAddress] = []
         var next: UnsafeMutablePointer<addrinfo>? = unsafe first
         while let entry = unsafe next {
-            // SAFETY: the list and its addresses live until `freeaddrinfo`; an entry says its own
+            // SAFETY: the list and its addresses are valid until `freeaddrinfo`, and each entry carries its address
             // length.
             let length = unsafe entry.pointee.ai_addrlen
             if let source = unsafe entry.pointee.ai_addr,

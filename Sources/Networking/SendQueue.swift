@@ -3,20 +3,19 @@ internal import Glibc
 internal import Platform
 internal import Ports
 
-/// What a connection has still to send, in order.
+/// A connection's FIFO queue of unsent buffers and file regions.
 ///
-/// Each queued piece of a file holds a use of it, so that a segment closed meanwhile stays readable
-/// until the piece has left.
+/// Each queued file region holds a `FileUse`, so a segment that is closed in the meantime stays readable until the
+/// region is sent.
 struct SendQueue {
     private enum Item {
         case bytes(SharedBytes)
         case file(FileUse, FileRange)
-        /// A file of another kind, or one that is closed: read like a cold one, or found to fail
-        /// there.
+        /// A file that is closed or is not a `LinuxFile`. It is read on a worker thread, where a closed file fails.
         case other(any File, FileRange)
     }
 
-    /// What comes next.
+    /// The item at the head of the queue.
     enum Next {
         case nothing
         case bytes
@@ -24,12 +23,12 @@ struct SendQueue {
         case other(any File, FileRange)
     }
 
-    /// A spent item is nil, so that what it held is free at once.
+    /// Sent items are set to nil to release their resources immediately.
     private var items: [Item?] = []
     private var head = 0
-    /// Bytes of the first item, if it is bytes, that the kernel has taken.
+    /// The number of bytes of the head item that were already written, if it is a buffer.
     private var sentOfHead = 0
-    /// Bytes not yet taken.
+    /// The total number of unsent bytes.
     private(set) var byteCount = 0
 
     var isEmpty: Bool { head == items.count }
@@ -62,8 +61,7 @@ struct SendQueue {
         }
     }
 
-    /// Lists the bytes up to the next piece of a file. The pointers hold while the queue is not
-    /// changed.
+    /// Fills `parts` with the buffers up to the next file region. The pointers are valid until the queue is modified.
     @unsafe
     func gather(
         _ parts: UnsafeMutablePointer<iovec>, limit: Int
@@ -87,7 +85,7 @@ struct SendQueue {
         return (count, size, index < items.count)
     }
 
-    /// Passes over bytes that the kernel has taken from the head on.
+    /// Removes `count` buffered bytes from the head of the queue after they were written to the socket.
     mutating func advance(bytes count: Int) {
         byteCount -= count
         var rest = count
@@ -106,14 +104,14 @@ struct SendQueue {
         }
     }
 
-    /// Passes over part of the file at the head, which the kernel has taken.
+    /// Advances the file region at the head of the queue by the number of bytes sent.
     mutating func advanceFile(by sent: Int) {
         byteCount -= sent
         shortenFile(by: sent)
     }
 
-    /// Puts bytes read from the file at the head in front of what is left of it, which begins with a unit if they
-    /// were checked.
+    /// Replaces the start of the head file region with the bytes read from it. If they were verified, the remaining
+    /// region starts at a unit boundary.
     mutating func replaceFile(by bytes: SharedBytes, wereChecked: Bool) {
         shortenFile(by: bytes.count, toUnit: wereChecked)
         if head > 0 {
@@ -147,6 +145,6 @@ struct SendQueue {
         }
     }
 
-    /// Lets go of everything.
+    /// Discards all queued items and releases their resources.
     mutating func discardAll() { self = SendQueue() }
 }

@@ -3,35 +3,34 @@ internal import Glibc
 internal import Platform
 internal import Ports
 
-/// An IPv4 or IPv6 address with a port, as the kernel keeps it.
+/// An IPv4 or IPv6 address and port, stored as a `sockaddr_storage`.
 struct SocketAddress: Sendable {
     var storage = sockaddr_storage()
     var length = socklen_t(MemoryLayout<sockaddr_storage>.size)
 
     var family: Int32 { Int32(storage.ss_family) }
 
-    /// Lends the address to a call of the kernel.
+    /// Calls `body` with a pointer to the address and its length, for use in a system call.
     func withPointer<R>(_ body: (UnsafePointer<sockaddr>, socklen_t) -> R) -> R {
         unsafe withUnsafePointer(to: storage) { pointer in
-            // SAFETY: `sockaddr_storage` is made to be seen as `sockaddr`.
+            // SAFETY: `sockaddr_storage` is designed to be cast to `sockaddr`.
             unsafe body(UnsafeRawPointer(pointer).assumingMemoryBound(to: sockaddr.self), length)
         }
     }
 
-    /// All addresses on this port of the machine, of one family.
+    /// Returns the wildcard address of the given family with the given port.
     static func any(family: Int32, port: UInt16) -> SocketAddress {
         var address = SocketAddress()
         unsafe martlet_any_address(family, port, &address.storage, &address.length)
         return address
     }
 
-    /// The port.
     var port: UInt16 {
         get { unsafe withUnsafePointer(to: storage) { unsafe martlet_port($0) } }
         set { unsafe martlet_set_port(&storage, newValue) }
     }
 
-    /// Whether it leads back to this machine.
+    /// Whether this is a loopback address.
     var isLoopback: Bool {
         unsafe withUnsafePointer(to: storage) { unsafe martlet_is_loopback($0) == 1 }
     }
@@ -39,7 +38,7 @@ struct SocketAddress: Sendable {
     /// Whether this is `0.0.0.0` or `::`.
     var isWildcard: Bool { ["0.0.0.0", "::"].contains(host) }
 
-    /// As in `10.0.0.7:9092` or `[::1]:9092`. IPv4 inside IPv6 is shown as IPv4.
+    /// The address as text, such as `10.0.0.7:9092` or `[::1]:9092`. An IPv4-mapped address is shown as IPv4.
     var text: String {
         guard let host else { return "unknown" }
         return host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
@@ -65,14 +64,14 @@ struct SocketAddress: Sendable {
         return String(decoding: buffer[..<end].map(UInt8.init(bitPattern:)), as: UTF8.self)
     }
 
-    /// This machine's end of a socket.
+    /// Returns the local address of a socket.
     static func local(of socket: Int32) -> SocketAddress? {
         var address = SocketAddress()
         let answer = unsafe martlet_local_address(socket, &address.storage, &address.length)
         return answer == 0 ? address : nil
     }
 
-    /// The other end of a socket.
+    /// Returns the peer address of a socket.
     static func remote(of socket: Int32) -> SocketAddress? {
         var address = SocketAddress()
         let answer = unsafe martlet_remote_address(socket, &address.storage, &address.length)

@@ -5,7 +5,7 @@ internal import Platform
 internal import Ports
 
 extension TCPConnection {
-    /// Begins to connect. The handler hears of the outcome later, also if it is known at once.
+    /// Starts connecting. The handler is always notified asynchronously, even if the result is known immediately.
     func beginConnecting(_ attempt: ConnectAttempt, handler: any ConnectionHandler) {
         self.handler = handler
         attempt.arm(on: network.loop, at: attempt.deadline) { self.lookUpTimedOut(attempt) }
@@ -14,8 +14,8 @@ extension TCPConnection {
                 of: attempt.host, port: attempt.port, .numeric, operation: "connect")
             resolved(attempt, .success(found))
         } catch {
-            // Not digits: ask for the name, on a thread that may wait. The attempt is named by its
-            // identity, because only this loop may touch it.
+            // The host is not an IP literal, so resolve it on a worker thread. The callback captures only the attempt's
+            // identity, because only this loop may access the attempt.
             let id = ObjectIdentifier(attempt)
             services.resolver.resolve(attempt.host, port: attempt.port) { answer in
                 self.network.loop.post {
@@ -47,8 +47,8 @@ extension TCPConnection {
         }
     }
 
-    /// Tries addresses until one is under way. Each has an equal share of the time left, so that
-    /// one that does not answer leaves time for the others.
+    /// Tries the remaining addresses until a connect is in progress. Each address gets an equal share of the remaining
+    /// time, so an unresponsive address leaves time for the others.
     private func tryNextAddress(_ attempt: ConnectAttempt) {
         while let address = attempt.addresses.popFirst() {
             do throws(Errno) {
@@ -81,7 +81,7 @@ extension TCPConnection {
     ) throws(Errno) -> OwnedDescriptor {
         let socket = try OwnedDescriptor(opening: martlet_socket(address.family))
         try socket.set(options)
-        // The kernel's choice of a port for this end must not keep a listener from it.
+        // Prevent this socket's ephemeral port from blocking a listener that later binds the same port.
         try socket.set(SOL_SOCKET, SO_REUSEADDR, 1)
         socket.sendWithoutPacing(to: address)
         let code = unsafe address.withPointer {
@@ -91,14 +91,14 @@ extension TCPConnection {
         return socket
     }
 
-    /// The kernel has an answer for the address being tried.
+    /// Handles the result of the non-blocking connect to the current address.
     func attemptEnded(_ attempt: ConnectAttempt, _ readiness: Readiness) {
         guard readiness.has(.writable) || readiness.has(.broken) else { return }
         let code = socket?.pendingError ?? 0
         guard code == 0 else { return attemptFailed(attempt, Errno(code)) }
         guard let ends = endsOfSocket(), !SocketAddress.areSame(ends.local, ends.remote) else {
-            // Connecting to a free port of this machine may by chance use that very port as its own
-            // and so reach itself: nobody listens there.
+            // TCP self-connection: the kernel can pick an unused local target port as the source port. No process
+            // listens on that port, so treat the connection as refused.
             return attemptFailed(attempt, Errno(ECONNREFUSED))
         }
         attempt.end(on: network.loop)

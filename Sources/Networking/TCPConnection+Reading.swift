@@ -5,11 +5,12 @@ internal import Platform
 internal import Ports
 
 extension TCPConnection {
-    /// Reads of one connection in a turn, before others have theirs.
+    /// The maximum number of reads per connection in one loop iteration, for fairness between connections.
     static let readsPerTurnMax = 4
-    /// And so much time: what one read brings may be dear.
+    /// The time budget for those reads. Handling the frames of a single read can be expensive.
     static let readingMax = Duration.milliseconds(2)
-    /// When at least the first is missing of a frame, the loop is woken for all of it at once, or for the second.
+    /// The bounds for `SO_RCVLOWAT`. If at least the lower bound is missing from a frame, the loop wakes only when the
+    /// rest of the frame, or the upper bound, has arrived.
     static let awaitedRange = (16 << 10)...(1 << 20)
 
     func setReading(_ isReading: Bool) {
@@ -33,7 +34,7 @@ extension TCPConnection {
         return network.loop.now
     }
 
-    /// Reads later, not inside the handler that asks for it.
+    /// Schedules a read as a separate task, so that it does not run reentrantly inside the handler.
     func readAgain() {
         guard isReadable, !isReadingAgain else { return }
         isReadingAgain = true
@@ -43,7 +44,7 @@ extension TCPConnection {
         }
     }
 
-    /// Reads until the kernel has no more or the turn's share is used up.
+    /// Reads until the socket is drained or the budget for this loop iteration is used up.
     func readAll() {
         var reads = 0
         let began = network.loop.clock
@@ -58,14 +59,15 @@ extension TCPConnection {
         if tls == nil, isOpen, !isReadable { awaitRest() }
     }
 
-    /// Has the kernel wake the loop once for what is missing of a large frame, not for each packet of it.
+    /// Raises the receive low-water mark, so that the rest of a large frame wakes the loop once instead of once per
+    /// packet.
     private func awaitRest() {
         let missing = reader.missingByteCount
         let range = Self.awaitedRange
         setAwaited(missing < range.lowerBound ? 1 : min(missing, range.upperBound))
     }
 
-    /// Has the kernel tell of no less than `count` bytes. It tells of fewer when it has no room for them.
+    /// Sets `SO_RCVLOWAT` to `count` bytes. The kernel still reports readability earlier if the receive buffer is full.
     func setAwaited(_ count: Int) {
         guard count != awaitedByteCount else { return }
         awaitedByteCount = count
@@ -78,8 +80,8 @@ extension TCPConnection {
 
     private func readOnce() {
         guard let raw = socket?.raw else { preconditionFailure("an open connection has a socket") }
-        // SAFETY: `prepare` points into blocks that the reader and the arena hold, and that nobody
-        // else can see behind what was handed out; the kernel writes inside the parts only.
+        // SAFETY: `prepare` returns pointers into the unshared parts of buffers that the reader and the arena own. The
+        // kernel writes only within those parts.
         let parts = unsafe network.parts
         let (count, size) = unsafe reader.prepare(parts, &network.arena)
         let got = unsafe martlet_read_into(raw, parts, count)
@@ -94,7 +96,7 @@ extension TCPConnection {
     }
 
     private func readOnce(_ tls: TLSStream) {
-        // SAFETY: as in plaintext, with the library in the kernel's place.
+        // SAFETY: the same as for plaintext reads, except that OpenSSL writes to the buffers.
         let parts = unsafe network.parts
         let (count, _) = unsafe reader.prepare(parts, &network.arena)
         let (got, next) = unsafe tls.read(parts, count, from: peer)
@@ -104,7 +106,7 @@ extension TCPConnection {
         case .goOn: break
         case .waitToRead: isReadable = false
         case .waitToWrite:
-            // New keys were asked for, and the socket has no room to say so.
+            // The peer requested a TLS key update, and the socket is too full to send the reply.
             isReadable = false
             (isWritable, readsOnceWritable) = (false, true)
         case .ended:
@@ -114,7 +116,7 @@ extension TCPConnection {
         }
     }
 
-    /// Takes in bytes that lie where the reader wanted them.
+    /// Decodes and delivers `count` bytes that were read into the buffers from `FrameReader.prepare`.
     private func take(_ count: Int) {
         noteActivity()
         lastRead = network.loop.now
@@ -139,7 +141,7 @@ extension TCPConnection {
         network.arena.recycle()
     }
 
-    /// The peer has ended its direction. What this turn has gathered for it still leaves.
+    /// Handles end of stream from the peer. Responses queued during this loop iteration are still sent.
     private func endOfStream() {
         if tls == nil, let length = reader.lengthOfAlert {
             return finish(.invalidFrame(length: length))

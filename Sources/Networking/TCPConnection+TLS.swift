@@ -3,7 +3,7 @@ internal import Platform
 internal import Ports
 
 extension TCPConnection {
-    /// Begins to encrypt the stream, as both ends have to before anything else.
+    /// Starts the TLS handshake, which must complete before any application data is exchanged.
     func beginHandshake(as role: TLSStream.Role, until deadline: Instant) {
         guard let context = options.tls as? OpenSSLContext, let raw = socket?.raw else {
             preconditionFailure("an encrypted stream has this transport's context, and a socket")
@@ -35,7 +35,8 @@ extension TCPConnection {
         }
     }
 
-    /// Whoever listens closes on what it does not understand, or does not want, often without a word.
+    /// Returns the close reason for a failed handshake. A server often disconnects without an alert when it cannot
+    /// parse or rejects the handshake, so a client's error suggests a protocol mismatch.
     private func reasonOfEnd(_ error: NetworkError?) -> CloseReason {
         let isReset = error.map { $0.kind == .reset } ?? true
         guard isReset, tls?.isServer == false else {
@@ -55,7 +56,7 @@ extension TCPConnection {
         if tls?.isServer == false { handler?.connected(self) }
         guard !isClosed else { return }
         if !queue.isEmpty { planFlush() }
-        // What came behind the handshake may have been read with it.
+        // OpenSSL may have buffered application data that arrived together with the handshake.
         isReadable = true
         readAll()
     }

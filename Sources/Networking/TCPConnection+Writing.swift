@@ -5,15 +5,16 @@ internal import Platform
 internal import Ports
 
 extension TCPConnection {
-    /// A file goes out in steps of at most so much, each after a look whether it is in memory.
+    /// The maximum number of file bytes sent per step. Each step first checks that the bytes are in the page cache.
     static let fileStepMax = 1 << 20
-    /// The same where it is encrypted, and so read.
+    /// The maximum step size with TLS, where file bytes must be read into memory to be encrypted.
     static let encryptedStepMax = 256 << 10
-    /// What is offered to a socket that seems full: only its refusal has epoll tell of room.
+    /// The step size for a socket that appears full. A write must fail with EAGAIN before epoll reports writability
+    /// again.
     static let fileStepMin = 32 << 10
-    /// A queue of more bytes leaves in whole frames: what a step ends with waits for the next one.
+    /// Above this queue size the socket is corked (TCP_CORK), so a step's partial packet waits for the next step.
     static let corkMin = 256 << 10
-    /// Bytes of one connection in one flush, before others have theirs.
+    /// The maximum number of bytes per flush, for fairness between connections.
     static let flushBytesMax = 4 << 20
 
     func send(_ pieces: [OutgoingPiece]) {
@@ -32,13 +33,13 @@ extension TCPConnection {
         network.flushAtEndOfTurn(self)
     }
 
-    /// What the turn has gathered leaves.
+    /// Flushes the data queued during this loop iteration.
     func endOfTurn() {
         isFlushPlanned = false
         flush()
     }
 
-    /// Sends as much as the kernel takes, and says so if that was all.
+    /// Writes as much as the socket accepts, and notifies the handler when a backlog has drained.
     func flush() {
         guard isOpen || isFinishing, let raw = socket?.raw else { return }
         // TLS sends record by record.
@@ -59,7 +60,7 @@ extension TCPConnection {
         }
     }
 
-    /// Without corks more frames go out, the same bytes: a refusal costs nothing else.
+    /// Sets TCP_CORK. A failure is ignored, because it only means that the same bytes are sent in more packets.
     private func cork(_ raw: Int32, _ isWanted: Bool) {
         isCorked = martlet_set_corked(raw, isWanted ? 1 : 0) == 0 && isWanted
     }
@@ -68,7 +69,7 @@ extension TCPConnection {
         var sent = 0
         while isWritable, !isWaitingForDisk, !isClosed {
             guard sent < Self.flushBytesMax else {
-                // Others first; then on with this one.
+                // Yield to other connections and continue in a later task.
                 network.loop.post { self.flush() }
                 return
             }
@@ -86,7 +87,7 @@ extension TCPConnection {
                         readToEncrypt(file, at: range.offset, count: step)
                     }
                 } else {
-                    // The disk is asked for much at once, whatever the socket takes.
+                    // Read a full step from disk, regardless of the free space in the socket buffer.
                     readFromDisk(
                         range, most, file.path, device: file.device, checked: file.noteChecked
                     ) { offset, count throws(FileError) in
@@ -103,8 +104,8 @@ extension TCPConnection {
         }
     }
 
-    /// How many of `most` bytes of a file go next. Pages that the socket does not take were looked up for nothing, so
-    /// one that has been full is asked for its room.
+    /// Returns how many file bytes to send next, up to `most`. Looking up pages that the socket then rejects is wasted
+    /// work, so the step is limited to the free buffer space once the socket has been full.
     private func fileStep(of most: Int) -> Int {
         guard hasBeenFull, most > Self.fileStepMin, let raw = socket?.raw else { return most }
         let room = Int(martlet_send_room(raw))
@@ -123,13 +124,13 @@ extension TCPConnection {
         }
         noteActivity()
         queue.advance(bytes: Int(answer))
-        // A part left over means a full socket; epoll says when it has room.
+        // A short write means that the socket buffer is full. Wait for epoll to report writability.
         if answer < size { isWritable = false }
         return Int(answer)
     }
 
     private func sendBytes(_ tls: TLSStream) -> Int {
-        // SAFETY: as in plaintext; the library keeps what it has encrypted itself.
+        // SAFETY: the same as for plaintext writes. OpenSSL keeps encrypted bytes in its own buffer.
         let parts = unsafe network.parts
         let (count, _, _) = unsafe queue.gather(parts, limit: LoopNetwork.partsMax)
         let (sent, next) = unsafe tls.write(
@@ -140,7 +141,7 @@ extension TCPConnection {
         }
         switch next {
         case .goOn: break
-        // Without renegotiation writing never waits for reading.
+        // Renegotiation is disabled, so a write never waits for a read.
         case .waitToWrite, .waitToRead: isWritable = false
         case .ended: finish(isFinishing ? .closedLocally : .closedByPeer)
         case .failed(let error): finish(isFinishing ? .closedLocally : .failed(error))
@@ -148,7 +149,7 @@ extension TCPConnection {
         return sent
     }
 
-    /// Puts bytes that are in memory in front of the file's rest: nobody but this process can encrypt them.
+    /// Reads cached file bytes into the send queue. Zero-copy is not possible, because TLS encrypts in user space.
     private func readToEncrypt(_ file: FileUse, at offset: Int64, count: Int) {
         do throws(FileError) {
             let bytes = try file.read(at: offset, count: count)
@@ -184,13 +185,12 @@ extension TCPConnection {
     private func sendFailed(_ errno: Errno) {
         isWritable = false
         guard !errno.wouldBlock else { return }
-        // The peer's reset may be the answer to bytes it has not read; what it sent before is still
-        // here.
+        // The peer may have reset the connection because of unread bytes. Data that it sent earlier is still buffered
+        // locally.
         finish(isFinishing ? .closedLocally : failure(errno, "send"))
     }
 
-    /// The length was announced to the peer, so nothing but the end can tell it that bytes are
-    /// missing.
+    /// Fails the connection. The frame length was already sent, so closing is the only way to signal missing bytes.
     private func fileEndedEarly(_ path: String) {
         finish(
             .failed(
@@ -199,9 +199,9 @@ extension TCPConnection {
                     reason: "\(path) ended before the piece to be sent")))
     }
 
-    // MARK: Cold pages
+    // MARK: Uncached reads
 
-    /// Reads a piece on a thread that may wait for the disk; nothing behind it leaves before it.
+    /// Reads part of a file region on a worker thread. Later items in the queue wait until the read completes.
     private func readFromDisk(
         _ range: FileRange, _ step: Int, _ path: String, device: UInt64?,
         checked: @escaping @Sendable (Range<Int64>) -> Void,

@@ -4,27 +4,25 @@ internal import Model
 internal import Platform
 internal import Ports
 
-/// A TCP connection on its loop.
+/// A non-blocking TCP connection that belongs to one event loop. Kafka's equivalent is `KafkaChannel`.
 ///
-/// Legal transitions: connecting → shakingHands → open → finishing → closed, and from each to closed. Only encrypted
-/// streams shake hands; accepted ones begin with that, or open.
-/// - *connecting*: names are resolved and addresses tried; what is sent waits in the queue.
-/// - *shakingHands*: TLS agrees on keys; what is sent waits still.
-/// - *open*: frames come and go.
-/// - *finishing*: `close` was asked; the queue still leaves, nothing is read.
-/// - *closed*: the descriptor is gone and the handler has been told, or will be at the end of this turn.
+/// Legal transitions: connecting → shakingHands → open → finishing → closed, and from any state to closed. Only TLS
+/// connections enter `shakingHands`. Accepted connections skip `connecting`.
+/// - *connecting*: The host is being resolved and its addresses are being tried. Sends are queued.
+/// - *shakingHands*: The TLS handshake is in progress. Sends are queued.
+/// - *open*: Frames are sent and received.
+/// - *finishing*: `close` was called. The send queue is draining, and reading has stopped.
+/// - *closed*: The descriptor is closed. The handler is notified by the end of the current loop iteration.
 ///
-/// The descriptor is watched edge-triggered for both directions, once: `isReadable` and
-/// `isWritable` remember what epoll has said until a call of the kernel says otherwise. Reading
-/// goes on until the kernel has no more or the turn's share is used up; writing happens at the end
-/// of the turn, so that all answers of a turn leave in one call.
+/// The descriptor is registered once, edge-triggered for both directions. `isReadable` and `isWritable` cache the
+/// readiness from epoll until a system call shows otherwise. Reading continues until the socket is drained or the
+/// iteration's budget is used up. Writing happens at the end of the iteration, so all its responses share one call.
 final class TCPConnection: Connection, EventSource, @unchecked Sendable {
-    // SAFETY: used on its loop only; `Sendable` so that work of other threads can carry it back
-    // there.
+    // SAFETY: accessed only on its loop. It is `Sendable` so that worker threads can post results back to that loop.
 
-    /// How long `close` waits for the queue to leave.
+    /// How long `close` waits for the send queue to drain.
     static let lingerLimit = Duration.seconds(30)
-    /// Waits that are set to more than this last for so long, which is ever: no sum with the time overflows.
+    /// The cap on configured timeouts. It is effectively infinite but does not overflow when added to the current time.
     static let waitMax = Duration.hours(24 * 3650)
 
     enum Phase {
@@ -47,24 +45,24 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     var phase: Phase
     var socket: OwnedDescriptor?
     var watch: Watch?
-    /// Encrypts the stream; nil for plaintext, and until the socket stands.
+    /// The TLS session. It is nil for plaintext connections and until the socket is connected.
     var tls: TLSStream?
     var handshakeTimer: TimerID?
-    /// In line for a step of the handshake.
+    /// Whether the connection is queued for a TLS handshake step.
     var isInLine = false
 
     var reader: FrameReader
     var isReadable = false
     var isReadingWanted = true
-    /// An error or the peer's end waits behind what can be read, so a short read is not the last
-    /// one.
+    /// Whether an error or end of stream is pending after the readable data, so reading must continue after a short
+    /// read.
     var mustReadToEnd = false
-    /// The peer will send nothing more.
+    /// Whether the peer has shut down its sending side.
     var peerHasEnded = false
     var isReadingAgain = false
-    /// The kernel tells of no less than this (`SO_RCVLOWAT`).
+    /// The current receive low-water mark (`SO_RCVLOWAT`) in bytes.
     var awaitedByteCount = 1
-    /// TLS has to write before it can read on.
+    /// Whether TLS must write before it can continue reading.
     var readsOnceWritable = false
 
     var queue = SendQueue()
@@ -72,9 +70,9 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     var isFlushPlanned = false
     var isWaitingForDisk = false
     var isCorked = false
-    /// The socket has once refused a part of a file.
+    /// Whether a file transfer has failed with EAGAIN on this socket.
     var hasBeenFull = false
-    /// The queue outlasted a flush, so the handler is told when it is empty.
+    /// Whether a flush left data in the queue. If so, the handler is notified when the queue drains.
     var hadToQueue = false
 
     private var lastActivity = Instant.zero
@@ -103,11 +101,11 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     var isClosed: Bool { if case .closed = phase { true } else { false } }
     var isFinishing: Bool { if case .finishing = phase { true } else { false } }
 
-    // MARK: Beginning
+    // MARK: Starting
 
-    /// Begins to live on an accepted socket.
+    /// Starts the connection on an accepted socket.
     ///
-    /// - Parameter tls: of a stream that was encrypted on another loop.
+    /// - Parameter tls: The established TLS session, if the connection was moved from another loop.
     func begin(
         on accepted: consuming OwnedDescriptor, _ tls: TLSStream? = nil,
         handler: any ConnectionHandler
@@ -120,7 +118,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         startIdleTimer()
         if let tls {
             self.tls = tls
-            // What it has read ahead no event will tell of.
+            // epoll does not report data that OpenSSL has already buffered, so read without waiting for an event.
             isReadable = true
             readAgain()
         } else if options.tls != nil {
@@ -130,7 +128,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         if !queue.isEmpty || isFinishing { planFlush() }
     }
 
-    /// False if that failed and ended the connection.
+    /// Registers the socket with the loop. If that fails, it closes the connection and returns false.
     func startWatching() -> Bool {
         guard let raw = socket?.raw else { return false }
         do throws(Errno) {
@@ -160,7 +158,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         }
         if readiness.has(.ending) { mustReadToEnd = true }
         if readiness.has(.broken), !isOpen || !isReadingWanted {
-            // Nobody will read the error, and nothing can be sent any more.
+            // No read will surface the error and no more data can be sent, so close now.
             return finish(brokenReason())
         }
         if readiness.has(.readable) || mustReadToEnd {
@@ -179,9 +177,9 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         .failed(NetworkError(errno, operation: operation, address: peer))
     }
 
-    // MARK: Idleness
+    // MARK: Idle timeout
 
-    /// Something moved.
+    /// Records that bytes were sent or received, which postpones the idle timeout.
     func noteActivity() { lastActivity = network.loop.now }
 
     func startIdleTimer() {
@@ -193,7 +191,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     private func idleTimerFired(_ limit: Duration) {
         idleTimer = nil
         if awaitedByteCount > 1 {
-            // A part of what is awaited may have moved.
+            // Bytes below the low-water mark may have arrived without an event, and they count as activity.
             isReadable = true
             readAll()
         }
@@ -203,7 +201,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         idleTimer = network.loop.arm(at: deadline) { self.idleTimerFired(limit) }
     }
 
-    // MARK: The end
+    // MARK: Closing
 
     func close(discarding: Bool) {
         switch phase {
@@ -220,8 +218,8 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
         }
     }
 
-    /// Ends the connection: everything is let go of at once, the handler learns of it later in this
-    /// turn.
+    /// Closes the connection and releases its resources immediately. The handler is notified at the end of this loop
+    /// iteration.
     func finish(_ reason: CloseReason) {
         guard !isClosed else { return }
         if case .connecting(let attempt) = phase { attempt.end(on: network.loop) }
@@ -260,7 +258,7 @@ final class TCPConnection: Connection, EventSource, @unchecked Sendable {
     }
 
     func loopStopped() {
-        // The loop has forgotten the watch and its timers.
+        // The loop has already canceled the registration and the timers.
         phase = .closed
         watch = nil
         tls = nil

@@ -5,21 +5,20 @@ internal import Platform
 internal import Ports
 internal import Synchronization
 
-/// A listening port: one socket per address of its host, all accepted from on the first loop, which
-/// hands the connections round to the loops.
+/// A listener with one socket for each address of its host. The first event loop accepts all connections and
+/// distributes them round-robin across the loops. Kafka's equivalent is `Acceptor`.
 ///
-/// When the process has no descriptor left, the kernel would report the waiting connection for
-/// ever. So one descriptor is held in reserve: it is given up to take the connection and close it,
-/// and then taken back.
+/// If the process runs out of descriptors, epoll would report a pending connection forever. The listener therefore
+/// keeps a spare descriptor. It releases the spare, accepts and closes the connection, and then reopens the spare.
 final class TCPListener: Listener, @unchecked Sendable {
     // SAFETY: `port`, `options`, `home` and the closures never change; the rest is used on `home` only, after
     // `init`.
 
-    /// Connections accepted in a row, before others have their turn.
+    /// The maximum number of connections accepted before the listener yields to other work.
     private static let acceptsPerTurnMax = 64
-    /// How long a listener rests if it cannot even refuse.
+    /// How long the listener backs off if it can neither accept nor reject a connection.
     private static let rest = Duration.milliseconds(100)
-    /// The least time between two reports of trouble.
+    /// The minimum interval between two error reports.
     private static let reportInterval = Duration.seconds(10)
 
     typealias Adopt = @Sendable (_ accepted: AcceptedSocket) -> Void
@@ -112,7 +111,7 @@ final class TCPListener: Listener, @unchecked Sendable {
         }
     }
 
-    /// Nil if the connection was closed, for descriptors are scarce.
+    /// Accepts one connection. Returns nil if it closed the connection because descriptors are scarce.
     private func accept(at door: Door) throws(Errno) -> AcceptedSocket? {
         var address = SocketAddress()
         let raw = unsafe martlet_accept(door.socket.raw, &address.storage, &address.length)
@@ -138,7 +137,7 @@ final class TCPListener: Listener, @unchecked Sendable {
     private func goOn(after error: Errno, at door: Door) -> Bool {
         switch error.code {
         case ECONNABORTED, EPROTO, ENETDOWN, ENETUNREACH, EHOSTDOWN, EHOSTUNREACH, EPERM:
-            // The peer or the network between gave up on that one connection.
+            // These errors affect only that one connection, which the peer or the network aborted.
             return true
         case EMFILE, ENFILE:
             guard reserve != nil else { return false }

@@ -5,30 +5,30 @@ internal import Model
 internal import Platform
 internal import Ports
 
-/// The encryption of one connection: OpenSSL on the connection's socket, which never waits. It goes with the socket
-/// when that moves to another loop.
+/// The TLS session of one connection: OpenSSL on a non-blocking socket. It moves with the socket to another event loop.
+/// Kafka's equivalent is `SslTransportLayer`.
 @safe
 final class TLSStream: @unchecked Sendable {
-    // SAFETY: used by one loop at a time, that of its connection. The pointer is valid from `init` to `deinit`, and the
-    // connection ends it before it closes the socket.
+    // SAFETY: only the connection's current loop uses it. The pointer is valid from `init` to `deinit`, and the
+    // connection releases the session before it closes the socket.
 
-    /// Who this end is.
+    /// The role of the local endpoint in the handshake.
     enum Role {
         case server
         case client(host: String)
     }
 
-    /// Bytes that one call encrypts, before others have their turn.
+    /// The maximum number of bytes that one call encrypts, for fairness between connections.
     static let writeMax = 1 << 20
-    /// Bytes of a record.
+    /// The maximum size of a TLS record in bytes.
     static let recordMax = Int(CTLS_RECORD_MAX)
 
     private let stream: OpaquePointer
     let isServer: Bool
-    /// As `Connection.peerSubject`.
+    /// See `Connection.peerSubject`.
     private(set) var peerSubject: String?
 
-    /// Nil without memory.
+    /// Creates a session. Returns nil if OpenSSL cannot allocate it.
     init?(_ loaded: LoadedTLS, _ role: Role, socket: Int32) {
         let made: OpaquePointer?
         switch role {
@@ -54,7 +54,7 @@ final class TLSStream: @unchecked Sendable {
 
     deinit { unsafe ctls_free_stream(stream) }
 
-    /// How far a call has come, and what has to happen before the next.
+    /// The outcome of an OpenSSL call, including the readiness that the next call must wait for.
     enum Next: Equatable {
         case goOn
         case waitToRead
@@ -69,7 +69,7 @@ final class TLSStream: @unchecked Sendable {
         return next
     }
 
-    /// Reads into the parts, in order.
+    /// Reads and decrypts data into the buffers, in order.
     @unsafe
     func read(
         _ parts: UnsafePointer<iovec>, _ count: Int32, from peer: String
@@ -78,9 +78,9 @@ final class TLSStream: @unchecked Sendable {
         return (Int(step.count), next(after: step, "receive", peer))
     }
 
-    /// Encrypts and sends the parts, in order.
+    /// Encrypts and sends the buffers, in order.
     ///
-    /// - Parameter scratch: `recordMax` bytes, of no use afterwards.
+    /// - Parameter scratch: A scratch buffer of `recordMax` bytes. Its contents are unspecified afterward.
     @unsafe
     func write(
         _ parts: UnsafePointer<iovec>, _ count: Int, scratch: UnsafeMutableRawPointer?,
@@ -92,7 +92,7 @@ final class TLSStream: @unchecked Sendable {
 
     func sayGoodbye() { unsafe ctls_say_goodbye(stream) }
 
-    /// A text of the library's, which is freed.
+    /// Converts a C string allocated by the TLS wrapper to a `String`, and frees it.
     @unsafe
     static func text(_ pointer: UnsafeMutablePointer<CChar>?) -> String? {
         guard let pointer = unsafe pointer else { return nil }
@@ -100,7 +100,7 @@ final class TLSStream: @unchecked Sendable {
         return unsafe String(cString: pointer)
     }
 
-    // MARK: What went wrong
+    // MARK: Errors
 
     private func next(after step: ctls_step, _ operation: String, _ peer: String) -> Next {
         switch UInt32(step.state) {
@@ -116,11 +116,11 @@ final class TLSStream: @unchecked Sendable {
         }
     }
 
-    /// What happened, and what to do about it.
+    /// Returns a message that describes the TLS failure and its remedy.
     private func refusal() -> String {
         var words = [CChar](repeating: 0, count: 256)
         var cause = CTLS_CAUSE_OTHER
-        // SAFETY: the library ends the text within the count.
+        // SAFETY: OpenSSL null-terminates the text within the buffer.
         let text = unsafe words.withUnsafeMutableBufferPointer { buffer in
             cause = ctls_cause(
                 UInt32(unsafe ctls_refusal(stream, buffer.baseAddress, buffer.count)))

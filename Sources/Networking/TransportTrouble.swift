@@ -1,8 +1,8 @@
-/// Something an operator should hear of, told at most once in ten seconds per listener.
+/// A listener problem that an operator should know about. Each listener reports at most one every ten seconds.
 public enum TransportTrouble: Hashable, Sendable {
-    /// The process has no descriptor left for connections: so many were closed at once since the last report.
+    /// Descriptors are scarce. `refused` is the number of connections closed on accept since the last report.
     case outOfDescriptors(port: UInt16, refused: Int)
-    /// The kernel gave no connection, for its own reasons.
+    /// Accepting connections failed for another reason.
     case acceptFailed(port: UInt16, reason: String)
 }
 

@@ -1,15 +1,15 @@
 internal import CRE2
 
-/// A compiled pattern whose groups are of interest, in RE2's language: an operator's, which rewrites names.
-// SAFETY: the pointer is this object's own, from `init` to `deinit`; the library matches from many threads at once.
+/// A compiled RE2 regular expression with capture groups, used for operator-configured rules that rewrite names.
+// SAFETY: this object owns the pointer from `init` to `deinit`, and RE2 supports concurrent matching.
 @safe public final class GroupPattern: @unchecked Sendable {
     private let compiled: OpaquePointer
-    /// Groups, without the whole.
+    /// The number of capture groups, not counting the whole match.
     public let groupCount: Int
 
     public init(_ text: String) throws(PatternError) {
         var text = text
-        // SAFETY: the library copies what it needs before it returns, and never returns null.
+        // SAFETY: RE2 copies the pattern before it returns, and never returns null.
         let made = text.withUTF8 { bytes in
             unsafe bytes.withMemoryRebound(to: CChar.self) {
                 unsafe cre2_make($0.baseAddress, $0.count, TopicPattern.memoryMax, 1)
@@ -17,21 +17,21 @@ internal import CRE2
         }
         guard let made = unsafe made else { preconditionFailure("the library makes a pattern") }
         unsafe compiled = made
-        // SAFETY: the words belong to the pattern, which is freed with this object.
+        // SAFETY: the error string belongs to the pattern, which is freed with this object.
         groupCount = Int(unsafe cre2_group_count(made))
         if let words = unsafe cre2_error(made) { throw .invalid(unsafe String(cString: words)) }
     }
 
-    // SAFETY: nobody else has the pointer.
+    // SAFETY: this object is the pointer's only owner.
     deinit { unsafe cre2_free(compiled) }
 
-    /// What the groups took of `text`, the whole first and nothing for those that took no part; nil unless the pattern
-    /// matches all of it.
+    /// Returns the whole match followed by the capture groups, or nil unless the pattern matches all of `text`. A group
+    /// that did not participate is an empty string.
     public func groups(in text: String) -> [String]? {
         var text = text
         var bounds = [Int32](repeating: -1, count: 2 * (groupCount + 1))
         return text.withUTF8 { bytes in
-            // SAFETY: the text is only read, and only while it is lent; the bounds have room for all groups.
+            // SAFETY: the text is only read, and only within this closure. `bounds` has space for all groups.
             let isMatch = unsafe bytes.withMemoryRebound(to: CChar.self) { text in
                 unsafe bounds.withUnsafeMutableBufferPointer {
                     unsafe cre2_groups(

@@ -1,16 +1,16 @@
 internal import CRE2
 
-/// Why a pattern is refused.
+/// The reason why a regular expression was rejected.
 public enum PatternError: Error, Equatable {
     case tooLong(limit: Int)
-    /// It is not RE2's language, or takes too much memory; in RE2's words.
+    /// The pattern is not valid RE2 syntax or needs too much memory. The payload is RE2's error message.
     case invalid(String)
-    /// Matching it with all that is there would take too long.
+    /// Matching the pattern against all topic names would take too long.
     case tooCostly
 }
 
 extension PatternError: CustomStringConvertible {
-    /// For the client that sent it.
+    /// The error message for the client that sent the pattern.
     public var description: String {
         switch self {
         case .tooLong(let limit): "it is longer than \(limit) bytes"
@@ -20,14 +20,14 @@ extension PatternError: CustomStringConvertible {
     }
 }
 
-/// A compiled pattern, in RE2's language. It matches a name or it does not: all of it, as with Kafka.
-// SAFETY: the pointer is this value's own, from `init` to `deinit`.
+/// A compiled RE2 regular expression for topic names. As in Kafka, it must match the entire name.
+// SAFETY: this value owns the pointer from `init` to `deinit`.
 @safe public struct TopicPattern: ~Copyable {
-    /// Bytes of a pattern.
+    /// The maximum pattern length in bytes.
     public static let lengthMax = 1_024
-    /// Bytes that a compiled pattern and its matching may take.
+    /// The maximum memory in bytes for a compiled pattern and its matching state.
     static let memoryMax: Int64 = 1 << 20
-    /// Steps of the slowest way to match, over all names: some seconds at worst, far less mostly.
+    /// The maximum worst-case steps for matching all names. That takes a few seconds at worst and usually far less.
     static let workMax = 2_000_000_000
 
     private let compiled: OpaquePointer
@@ -38,14 +38,14 @@ extension PatternError: CustomStringConvertible {
     public static func compile(_ text: String) throws(PatternError) -> TopicPattern {
         guard text.utf8.count <= lengthMax else { throw .tooLong(limit: lengthMax) }
         var text = text
-        // SAFETY: the library copies what it needs before it returns, and never returns null.
+        // SAFETY: RE2 copies the pattern before it returns, and never returns null.
         let made = text.withUTF8 { bytes in
             unsafe bytes.withMemoryRebound(to: CChar.self) {
                 unsafe cre2_make($0.baseAddress, $0.count, memoryMax, 0)
             }
         }
         guard let made = unsafe made else { preconditionFailure("the library makes a pattern") }
-        // SAFETY: the words belong to the pattern, which is freed behind them.
+        // SAFETY: the error string belongs to the pattern, and is copied before the pattern is freed.
         if let words = unsafe cre2_error(made) {
             let fault = PatternError.invalid(unsafe String(cString: words))
             unsafe cre2_free(made)
@@ -54,12 +54,12 @@ extension PatternError: CustomStringConvertible {
         return unsafe TopicPattern(compiled: made)
     }
 
-    // SAFETY: nobody else has the pointer.
+    // SAFETY: this value is the pointer's only owner.
     deinit { unsafe cre2_free(compiled) }
 
     public borrowing func matches(_ name: String) -> Bool {
         var name = name
-        // SAFETY: the text is only read, and only while it is lent.
+        // SAFETY: the text is only read, and only within this closure.
         return name.withUTF8 { bytes in
             unsafe bytes.withMemoryRebound(to: CChar.self) {
                 unsafe cre2_matches(compiled, $0.baseAddress, $0.count) == 1
@@ -67,9 +67,9 @@ extension PatternError: CustomStringConvertible {
         }
     }
 
-    /// The names that match, in their order.
+    /// Returns the matching names in their original order. Throws `tooCostly` if the estimated work exceeds the limit.
     public borrowing func matching(_ names: [String]) throws(PatternError) -> [String] {
-        // SAFETY: the pattern lives.
+        // SAFETY: `self` is borrowed, so the pointer is valid.
         let size = Int(unsafe cre2_size(compiled))
         let bytes = names.reduce(0) { $0 + $1.utf8.count }
         guard size <= Self.workMax / max(bytes, 1) else { throw .tooCostly }

@@ -3,15 +3,16 @@ internal import Glibc
 public import Ports
 internal import Synchronization
 
-/// Counts the files and sockets that this process has open. From any thread.
+/// A process-wide count of open file descriptors (files and sockets). It is thread-safe.
 public enum Descriptors {
-    /// Begins with room for those that nobody counts, as the standard streams, and for the paths that a flusher opens
-    /// side by side.
+    /// The initial value reserves room for descriptors that are not counted, such as the standard streams and the paths
+    /// that a flusher opens concurrently.
     private static let inUse = Atomic(16 + FlushQueue.width)
-    /// As it was last read.
+    /// The descriptor limit as last read from the kernel.
     private static let limit = Atomic(0)
 
-    /// Asks the kernel only if they seem scarce: an operator may have raised the limit.
+    /// The descriptor availability. The limit is read from the kernel again only if descriptors appear scarce, because
+    /// an operator may have raised it.
     public static var supply: DescriptorSupply {
         let count = inUse.load(ordering: .relaxed)
         let known = limit.load(ordering: .relaxed)
@@ -19,9 +20,9 @@ public enum Descriptors {
         return supplyByPresentLimit
     }
 
-    /// Asks the kernel, and so learns of a limit that was lowered too.
+    /// The descriptor availability under the kernel's current limit. Unlike `supply`, it also detects a lowered limit.
     public static var supplyByPresentLimit: DescriptorSupply {
-        // Negative where there is none.
+        // A negative result means that there is no limit.
         let answer = Int(martlet_descriptor_limit())
         let present = answer < 0 ? .max : answer
         limit.store(present, ordering: .relaxed)
@@ -30,7 +31,7 @@ public enum Descriptors {
 
     static func noteOpened() { inUse.add(1, ordering: .relaxed) }
 
-    /// Closes one that was noted; answers as the kernel does.
+    /// Closes a descriptor that was counted by `noteOpened` and returns the result of `close(2)`.
     @discardableResult
     static func close(_ raw: Int32) -> Int32 {
         inUse.subtract(1, ordering: .relaxed)

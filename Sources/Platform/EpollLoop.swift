@@ -3,34 +3,33 @@ public import Model
 public import Ports
 internal import Synchronization
 
-/// A loop of Linux: a thread that sleeps in epoll and runs everything else without ever waiting.
+/// An event loop for Linux: a thread that blocks in epoll and runs all other work without blocking.
 ///
-/// A turn: events of descriptors, then letters posted until now, then due timers in the order of
-/// their deadlines, then the end-of-turn work, then sleep until the next deadline or event. The
-/// clocks are read once, after the sleep. Work armed or posted during a turn for "now" runs in the
-/// next one, so a turn always ends. A trap in work ends the process: a loop that lost its state
-/// must not answer for it.
+/// Each iteration (a turn) handles descriptor events, then the tasks posted so far, then expired timers in deadline
+/// order, then the end-of-turn tasks. The loop then sleeps until the next deadline or event. It reads the clocks once,
+/// after waking. Tasks and timers scheduled for "now" during an iteration run in the next one, so every iteration
+/// terminates. A trap in a task terminates the process, because a loop with corrupt state must not serve requests.
 ///
-/// **Loops of a team help each other.** One that has written to another in its sleep, and has nothing else to do, does
-/// what it wants done itself, as that loop and on its own thread: two threads that take turns cost more than one that
-/// does both. Where there is more to do the other is woken, and both run.
+/// **Loops in a team run each other's tasks.** If a loop posts a task to a sleeping loop and is otherwise idle, it runs
+/// that task on its own thread while acting as the target loop. This is cheaper than switching between two threads. If
+/// the sender has more work, it wakes the target and both loops run in parallel.
 public final class EpollLoop: Loop, @unchecked Sendable {
-    // SAFETY: everything mutable below belongs to the thread that runs a turn and so holds `turn` (asserted by
-    // `preconditionOnLoop`), except `mailbox`, `owner` and `thread`, which synchronise themselves.
+    // SAFETY: only the thread that holds the `turn` lock accesses the mutable state below (asserted by
+    // `preconditionOnLoop`). The exceptions are `mailbox`, `owner` and `thread`, which have their own synchronization.
 
-    /// Rounds of end-of-turn work, which may ask for more of itself, before the loop looks at
-    /// events again.
+    /// The maximum number of rounds of end-of-turn tasks before the loop polls for events again. These tasks can
+    /// schedule further end-of-turn tasks.
     static let endOfTurnRoundsMax = 16
 
     public let name: String
-    /// Whether it helps others of its team, and is helped by them.
+    /// Whether this loop and the other loops in the team may run each other's tasks.
     private let isInTeam: Bool
-    /// Held by the thread that runs a turn, and not while it sleeps.
+    /// Held by the thread that runs an iteration, and released while the loop sleeps.
     private let turn = Mutex<Void>(())
     private let mailbox = Mailbox()
     private let bell: Int32
     private let epoll: Int32
-    /// The thread that runs a turn; 0 between turns.
+    /// The ID of the thread that runs the current iteration, or 0 between iterations.
     private let owner = Atomic<UInt>(0)
     private let thread = Mutex<SystemThread?>(nil)
 
@@ -40,26 +39,27 @@ public final class EpollLoop: Loop, @unchecked Sendable {
     private var endOfTurn: [Work] = []
     private var endOfTurnRound: [Work] = []
     private var isStopping = false
-    /// Loops that sleep with letters from this one, and since when.
+    /// Sleeping loops that this loop has posted tasks to but not yet woken, and the time of the first such post.
     private var called: [EpollLoop] = []
     private var calledSince = Instant.zero
-    /// How long they may wait while this loop writes more letters.
+    /// The maximum time by which this loop delays those wakeups while it posts more tasks.
     private static let callMax = Duration.microseconds(100)
-    /// How often in a turn it does what others want done, and reads their answers, before it looks at events again.
+    /// The maximum number of times per iteration that this loop runs other loops' tasks and handles the replies before
+    /// it polls for events again.
     private static let helpRoundsMax = 8
-    /// Those of them that are being seen to.
+    /// The loops from `called` that are being processed.
     private var beingCalled: [EpollLoop] = []
-    /// When the thread will wake of itself.
+    /// The time at which the sleeping thread wakes up if no event arrives.
     private var sleepsUntil = Instant.zero
 
     public private(set) var now: Instant
     public private(set) var wallTime: Timestamp
     public var clock: Instant { SystemClock.monotonic() }
 
-    /// Makes a loop that does not run yet. Work may be posted to it already.
+    /// Creates a loop without starting it. Tasks can be posted before it starts.
     ///
-    /// - Parameter isInTeam: whether it and others made so do each other's work. What takes one of them long may then
-    ///   hold up the others.
+    /// - Parameter isInTeam: Whether this loop and other loops created with this flag may run each other's tasks. A
+    ///   slow task on one of them can then delay the others.
     public init(name: String, isInTeam: Bool = false) throws(Errno) {
         self.name = name
         self.isInTeam = isInTeam
@@ -71,7 +71,7 @@ public final class EpollLoop: Loop, @unchecked Sendable {
         wallTime = SystemClock.wall()
     }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
     /// Starts the thread. Call once.
     public func start() throws(Errno) {
@@ -82,11 +82,10 @@ public final class EpollLoop: Loop, @unchecked Sendable {
         }
     }
 
-    /// Asks the loop to end after the turn in which the request arrives. From any thread, any
-    /// number of times.
+    /// Stops the loop after the iteration that receives this request. This method is thread-safe and idempotent.
     public func stop() { post { self.isStopping = true } }
 
-    /// Waits until the thread has ended. From another thread, after `stop`.
+    /// Blocks until the loop's thread exits. Call this method from another thread, after `stop`.
     public func join() {
         let started = thread.withLock { thread in
             defer { thread = nil }
@@ -119,10 +118,10 @@ public final class EpollLoop: Loop, @unchecked Sendable {
         }
     }
 
-    /// From here on, until it leaves, the calling thread is the loop's.
+    /// Makes the calling thread the loop's current thread until `leave` is called.
     private func enter() {
         owner.store(SystemThread.currentID, ordering: .relaxed)
-        // SAFETY: whoever runs a turn holds the loop for so long.
+        // SAFETY: the thread that runs an iteration holds a strong reference to the loop throughout.
         unsafe martlet_set_thread_context(Unmanaged.passUnretained(self).toOpaque())
     }
 
@@ -131,7 +130,7 @@ public final class EpollLoop: Loop, @unchecked Sendable {
         martlet_set_thread_context(nil)
     }
 
-    // MARK: A turn
+    // MARK: Loop iteration
 
     private func runTurn(_ arrived: borrowing ArrivedEvents) {
         readClocks()
@@ -149,7 +148,7 @@ public final class EpollLoop: Loop, @unchecked Sendable {
         wallTime = SystemClock.wall()
     }
 
-    /// Letters until now, due timers, the end of the turn.
+    /// Runs the tasks posted so far, then the expired timers, then the end-of-turn tasks.
     private func runWork() {
         mailbox.take(into: &letters)
         for letter in letters {
@@ -167,8 +166,8 @@ public final class EpollLoop: Loop, @unchecked Sendable {
 
     // MARK: Other loops
 
-    /// Does what loops want done that got letters from this one in their sleep, and reads what they answer; or wakes
-    /// them, if there is more to do here.
+    /// Runs the tasks that this loop posted to sleeping loops and handles their replies. If this loop has other work,
+    /// it wakes those loops instead.
     private func seeToCalled() {
         guard !called.isEmpty else { return }
         var rounds = isInTeam && !poller.hasEvents ? Self.helpRoundsMax : 0
@@ -184,7 +183,8 @@ public final class EpollLoop: Loop, @unchecked Sendable {
         wakeCalled()
     }
 
-    /// Has the thread of `helper` do what letters want of this loop, whose own sleeps on. False if that is awake.
+    /// Runs this loop's pending tasks on the thread of `helper` while this loop's own thread stays asleep. Returns
+    /// false if this loop is already running, is stopping or is not in a team.
     private func acceptHelp(of helper: EpollLoop) -> Bool {
         guard isInTeam else { return false }
         return turn.withLockIfAvailable { _ in
@@ -194,7 +194,7 @@ public final class EpollLoop: Loop, @unchecked Sendable {
             readClocks()
             runWork()
             wakeCalled()
-            // What its own thread does not know of when it sleeps.
+            // Wake the loop's own thread if there is work or a deadline that it would otherwise sleep through.
             if isStopping || !endOfTurn.isEmpty || nextDeadline < sleepsUntil
                 || !mailbox.fallAsleep()
             {
@@ -206,24 +206,24 @@ public final class EpollLoop: Loop, @unchecked Sendable {
         } ?? false
     }
 
-    /// Wakes the loops that got letters from this one in their sleep.
+    /// Wakes the sleeping loops that this loop has posted tasks to.
     private func wakeCalled() {
         guard !called.isEmpty else { return }
         for loop in called where loop.mailbox.call() { loop.wake() }
         called.removeAll(keepingCapacity: true)
     }
 
-    /// The same once they have waited long enough.
+    /// Calls `wakeCalled` if the wakeups have been delayed for longer than `callMax`.
     private func wakeCalledInTime() {
         if !called.isEmpty, SystemClock.monotonic() - calledSince > Self.callMax { wakeCalled() }
     }
 
-    // The bell has room for 2^64 rings, so ringing cannot fail while the loop exists.
+    // The eventfd counter has 64 bits, so signaling it cannot fail while the loop exists.
     private func wake() { _ = martlet_eventfd_signal(bell) }
 
     private var nextDeadline: Instant { timers.earliest ?? .distantFuture }
 
-    /// Nanoseconds to sleep at most: 0 if there is something to do, negative without a deadline.
+    /// Returns the epoll timeout in nanoseconds: 0 if work is pending, and negative if no timer is scheduled.
     private func sleepLength() -> Int64 {
         guard endOfTurn.isEmpty else { return 0 }
         var length: Int64 = -1
@@ -255,7 +255,7 @@ public final class EpollLoop: Loop, @unchecked Sendable {
     public func post(_ work: @escaping @Sendable () -> Void) {
         let letter = Mailbox.Letter(work)
         if Self.current === self {
-            // Read before it sleeps.
+            // No wakeup is needed, because the loop checks its mailbox before it sleeps.
             _ = mailbox.putQuietly(letter)
         } else if mailbox.put(letter) {
             wake()
@@ -269,9 +269,9 @@ public final class EpollLoop: Loop, @unchecked Sendable {
         sender.called.append(self)
     }
 
-    /// The loop whose turn the calling thread runs.
+    /// The loop that the calling thread is currently running, if any.
     private static var current: EpollLoop? {
-        // SAFETY: a thread has a context only while it runs a loop's turn, which is that loop.
+        // SAFETY: the thread context is set only during a loop iteration, and it points to that loop.
         guard let context = unsafe martlet_thread_context() else { return nil }
         return unsafe Unmanaged<EpollLoop>.fromOpaque(context).takeUnretainedValue()
     }
@@ -294,8 +294,8 @@ public final class EpollLoop: Loop, @unchecked Sendable {
 
     // MARK: Descriptors
 
-    /// Watches a descriptor for reading, writing and its end: one event per change
-    /// (edge-triggered), so the source must go on until the kernel has no more. Only on the loop.
+    /// Registers a descriptor for edge-triggered read, write and hangup events. The source must read or write until the
+    /// call would block. Must be called on the loop.
     public func watch(
         _ descriptor: Int32, _ source: any EventSource
     ) throws(Errno) -> Watch {
@@ -306,8 +306,7 @@ public final class EpollLoop: Loop, @unchecked Sendable {
         return try poller.watch(descriptor, events, source)
     }
 
-    /// Watches a descriptor as long as there is something to read (level-triggered). Only on the
-    /// loop.
+    /// Registers a descriptor for level-triggered read events. Must be called on the loop.
     public func watchReading(
         _ descriptor: Int32, _ source: any EventSource
     ) throws(Errno) -> Watch {
@@ -315,7 +314,7 @@ public final class EpollLoop: Loop, @unchecked Sendable {
         return try poller.watch(descriptor, UInt32(MARTLET_READABLE), source)
     }
 
-    /// Pauses or resumes a watch made by `watchReading`. Only on the loop.
+    /// Pauses or resumes a registration created by `watchReading`. Must be called on the loop.
     public func setReading(
         _ isReading: Bool, _ watch: Watch, of descriptor: Int32
     ) throws(Errno) {
@@ -324,14 +323,14 @@ public final class EpollLoop: Loop, @unchecked Sendable {
             watch, of: descriptor, to: isReading ? UInt32(MARTLET_READABLE) : 0)
     }
 
-    /// Ends a watch, before its descriptor is closed (closing is what makes the kernel forget it).
-    /// Only on the loop.
+    /// Cancels the registration of a descriptor that is about to be closed. Closing it removes it from epoll. Must be
+    /// called on the loop.
     public func unwatch(_ watch: Watch) {
         preconditionOnLoop()
         poller.unwatch(watch)
     }
 
-    /// Ends a watch of a descriptor that lives on. Only on the loop.
+    /// Cancels the registration of a descriptor that stays open. Must be called on the loop.
     public func unwatch(_ watch: Watch, of descriptor: Int32) {
         preconditionOnLoop()
         poller.unwatch(watch, of: descriptor)

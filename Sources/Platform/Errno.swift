@@ -2,42 +2,42 @@ internal import CPlatform
 internal import Glibc
 public import Ports
 
-/// An error number of the kernel, with the C library's words for it.
+/// An `errno` value and its description from the C library.
 public struct Errno: Error, Hashable, Sendable, CustomStringConvertible {
     public let code: Int32
 
     public init(_ code: Int32) { self.code = code }
 
-    /// As in `No space left on device`.
+    /// The description of the error, such as `No space left on device`.
     public var reason: String {
-        // SAFETY: the C library answers with a constant string.
+        // SAFETY: the C library returns a constant string.
         unsafe String(cString: martlet_error_description(code))
     }
 
     public var description: String { reason }
 
-    /// The answer of a wrapped call, or its error: a negative answer is a negated error number.
+    /// Returns the result of a `CPlatform` call, or throws if the result is negative (a negated `errno`).
     @discardableResult
     public static func check(_ answer: Int64) throws(Errno) -> Int {
         guard answer >= 0 else { throw Errno(Int32(truncatingIfNeeded: -answer)) }
         return Int(answer)
     }
 
-    /// The answer of a wrapped call, or its error: a negative answer is a negated error number.
+    /// Returns the result of a `CPlatform` call, or throws if the result is negative (a negated `errno`).
     @discardableResult
     public static func check(_ answer: Int32) throws(Errno) -> Int32 {
         guard answer >= 0 else { throw Errno(-answer) }
         return answer
     }
 
-    /// Whether the call would have had to wait.
+    /// Whether a non-blocking call failed because it would have blocked.
     public var wouldBlock: Bool { code == EAGAIN || code == EWOULDBLOCK }
-    /// Whether this process or the machine has no descriptor left.
+    /// Whether the process or the system has run out of file descriptors.
     public var isOutOfDescriptors: Bool { code == EMFILE || code == ENFILE }
 }
 
 extension FileError {
-    /// The file error that `errno` means.
+    /// Creates the file error that corresponds to `errno`.
     public init(_ errno: Errno, operation: String, path: String) {
         let kind: Kind =
             switch errno.code {
@@ -53,7 +53,7 @@ extension FileError {
     }
 }
 
-/// Runs a wrapped call on a file and says what was tried if it fails.
+/// Returns the result of a `CPlatform` file call, or throws an error that names the operation and the path.
 @discardableResult
 func checked(
     _ answer: Int64, _ operation: String, _ path: @autoclosure () -> String
@@ -65,7 +65,7 @@ func checked(
     return Int(answer)
 }
 
-/// Fails with the error number that a plain C call has just left behind.
+/// Returns the file error for the `errno` that the preceding C call set.
 func lastError(_ operation: String, _ path: String) -> FileError {
     FileError(Errno(errno), operation: operation, path: path)
 }

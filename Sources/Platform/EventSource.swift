@@ -1,38 +1,38 @@
 internal import CPlatform
 
-/// What epoll says of a descriptor.
+/// The set of epoll events reported for a descriptor.
 public struct Readiness: OptionSet, Sendable {
     public let rawValue: UInt32
     public init(rawValue: UInt32) { self.rawValue = rawValue }
 
-    /// Something can be read, or the end has come.
+    /// Data is available to read, or the stream has ended.
     public static let readable = Readiness(rawValue: UInt32(MARTLET_READABLE))
-    /// Something can be written, or an attempt to connect has ended.
+    /// The descriptor is writable, or a connection attempt has completed.
     public static let writable = Readiness(rawValue: UInt32(MARTLET_WRITABLE))
-    /// An error waits to be fetched.
+    /// The descriptor has a pending error.
     public static let failed = Readiness(rawValue: UInt32(MARTLET_FAILED))
-    /// Both directions have ended.
+    /// Both directions of the connection are closed.
     public static let hungUp = Readiness(rawValue: UInt32(MARTLET_HUNG_UP))
-    /// The peer will send nothing more.
+    /// The peer has shut down its sending side.
     public static let peerEnded = Readiness(rawValue: UInt32(MARTLET_PEER_ENDED))
-    /// The connection is of no use any more.
+    /// The connection is no longer usable.
     public static let broken = Readiness(rawValue: hungUp.rawValue | failed.rawValue)
-    /// Whoever reads on comes to an end or an error.
+    /// Further reads eventually return end of stream or an error.
     public static let ending = Readiness(rawValue: broken.rawValue | peerEnded.rawValue)
 
-    /// Whether any of `others` is among them. The set's own functions are generic, which is slow across rooms.
+    /// Whether this set contains any of `others`. The generic `OptionSet` methods are slow across module boundaries.
     public func has(_ others: Readiness) -> Bool { rawValue & others.rawValue != 0 }
 }
 
-/// Something with a descriptor that a loop watches.
+/// An object that owns a descriptor and receives its events from an event loop.
 public protocol EventSource: AnyObject {
-    /// The descriptor changed. On the loop; never called once the watch has ended.
+    /// Handles readiness events. The loop calls this method, but never after the registration is canceled.
     func ready(_ readiness: Readiness)
-    /// The loop ends: let go of everything, tell nobody.
+    /// Called when the loop stops. The source must release its resources without notifying any handler.
     func loopStopped()
 }
 
-/// A descriptor watched by a loop.
+/// A handle for a descriptor's registration with an event loop.
 public struct Watch: Hashable, Sendable {
     let slot: Int
     let generation: UInt32

@@ -1,35 +1,35 @@
 public import Bytes
 public import Ports
 
-/// A use of a file that outlasts a call: as long as it exists, the file stays open, even if it is
-/// closed, or removed, meanwhile. A connection holds one for each piece it has still to send.
+/// A reference that keeps a file's descriptor open, even if the file is closed or deleted in the meantime. A connection
+/// holds one for each file region that it has not yet sent.
 public final class FileUse: Sendable {
     private let file: LinuxFile
 
-    /// Takes over a use that was begun.
+    /// Takes ownership of a reference that the caller has already counted.
     init(_ file: LinuxFile) { self.file = file }
 
     deinit { file.endUse() }
 
     public var path: String { file.path }
-    /// The device that holds the file, to know which disk a wait belongs to.
+    /// The ID of the device that stores the file, used to attribute blocking reads to a disk.
     public var device: UInt64 { file.device }
 
-    /// As `File.isResident`.
+    /// See `File.isResident`.
     public func isResident(at offset: Int64, count: Int) -> Bool {
         file.isResidentInUse(at: offset, count: count)
     }
 
-    /// As `File.noteChecked`.
+    /// See `File.noteChecked`.
     public func noteChecked(_ range: Range<Int64>) { file.noteChecked(range) }
 
-    /// As `File.read`.
+    /// See `File.read`.
     public func read(at offset: Int64, count: Int) throws(FileError) -> SharedBytes {
         try file.readInUse(at: offset, count: count)
     }
 
-    /// Sends up to `count` bytes from `offset` to a socket, as many as it takes now. 0: the file
-    /// ends before `offset`.
+    /// Sends up to `count` bytes from `offset` to a socket without blocking. Returns the number of bytes sent, or 0 if
+    /// the file ends before `offset`.
     public func send(
         to socket: Int32, at offset: Int64, count: Int, through pipe: inout PagePipe
     ) throws(Errno) -> Int {

@@ -1,7 +1,7 @@
 internal import Glibc
 
 extension UnsafeMutableBufferPointer<iovec> {
-    /// Passes over the first `count` bytes of a gather list that the kernel has taken.
+    /// Advances the `iovec` list past the first `count` bytes, which the kernel has already written.
     @unsafe
     mutating func dropFirst(bytes count: Int) {
         var rest = count

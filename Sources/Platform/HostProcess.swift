@@ -1,19 +1,19 @@
 internal import CPlatform
 internal import Glibc
 
-/// This process, as the doors and the metrics see it.
+/// Access to the current process, for the executables and the process metrics.
 public enum HostProcess {
-    /// What the `process_…` metrics report.
+    /// The resource usage that the `process_…` metrics report.
     public struct Facts: Hashable, Sendable {
-        /// Memory in RAM.
+        /// The resident set size in bytes.
         public var residentBytes: Int64
-        /// Processor time used since the start, in the kernel too.
+        /// The user and system CPU time used since the process started.
         public var cpuTime: Duration
         public var openDescriptors: Int
         public var descriptorsMax: Int
     }
 
-    /// Asks the kernel; some tens of microseconds, so not on a hot path.
+    /// Reads the resource usage from the kernel. This takes tens of microseconds, so avoid it on a hot path.
     public static func facts() throws(Errno) -> Facts {
         Facts(
             residentBytes: Int64(try Errno.check(martlet_resident_bytes())),
@@ -22,36 +22,36 @@ public enum HostProcess {
             descriptorsMax: try Errno.check(martlet_descriptor_limit()))
     }
 
-    /// Opens nothing in the place of each standard stream that this process was given closed: whatever is opened next
-    /// would have its number, and what is meant for the stream.
+    /// Opens `/dev/null` for each standard stream that was closed at startup. Otherwise the next opened file would get
+    /// that descriptor number and receive the stream's output.
     public static func openStandardStreams() {
         for stream in STDIN_FILENO...STDERR_FILENO where fcntl(stream, F_GETFD) < 0 {
             _ = unsafe open("/dev/null", O_RDWR)
         }
     }
 
-    /// Raises the soft limit of open descriptors to the hard one; the answer is the limit in force.
+    /// Raises the soft limit on open descriptors to the hard limit, and returns the effective limit.
     @discardableResult
     public static func raiseDescriptorLimit() throws(Errno) -> Int {
         try Errno.check(martlet_raise_descriptor_limit())
     }
 
-    /// Free memory that each of the allocator's heaps, one for each loop, keeps for its next blocks.
+    /// The number of freed bytes that each allocator heap (one per event loop) retains for reuse.
     private static let freedMemoryKept: Int32 = 16 << 20
-    /// Blocks from this size on come from the kernel and go back to it.
+    /// Allocations of at least this many bytes are mapped from the kernel and returned to it when freed.
     private static let largeBlock: Int32 = 4 << 20
 
-    /// Has the allocator keep what was freed. By default it gives the blocks of large requests back to the
-    /// kernel as soon as they are free, and pays a page fault for every 4 KiB of the next one.
+    /// Configures the allocator to retain freed memory. By default it returns the buffers of large requests to the
+    /// kernel immediately, so the next request causes a page fault for every 4 KiB.
     public static func keepFreedMemory() {
         martlet_keep_freed_memory(freedMemoryKept, largeBlock)
     }
 
-    /// Has the allocator take 256 MiB of addresses from the kernel, in large pages where there are such: for a
-    /// program of one thread that computes for long. Only what is used becomes memory.
+    /// Makes the allocator reserve 256 MiB of address space, using huge pages if available. This suits long-running,
+    /// single-threaded computations. Only pages that are used consume memory.
     public static func growHeapAtOnce() { martlet_grow_heap_at_once(256 << 20) }
 
-    /// This process's number.
+    /// The ID of this process.
     public static var id: Int32 { getpid() }
 
     /// Sends SIGTERM to another process.
@@ -69,7 +69,7 @@ public enum HostProcess {
         return limits.filter { $0 > 0 }.min() ?? 1
     }
 
-    /// The machine's name, as others may know it.
+    /// The host name of this machine, or `localhost` if it cannot be read.
     public static var hostName: String {
         var name = [CChar](repeating: 0, count: 256)
         guard unsafe gethostname(&name, name.count - 1) == 0 else { return "localhost" }
@@ -77,7 +77,7 @@ public enum HostProcess {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// The path of the running program, to start it again as another tool.
+    /// Returns the path of the running executable, so that it can be launched again as another tool.
     public static func executablePath() throws(Errno) -> String {
         var path = [CChar](repeating: 0, count: Int(PATH_MAX))
         let count = try Errno.check(unsafe martlet_executable_path(&path, path.count))
@@ -93,10 +93,10 @@ public enum HostProcess {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// The variables that the process was started with.
+    /// The environment variables that the process was started with.
     public static var environment: [String: String] {
         var variables: [String: String] = [:]
-        // SAFETY: the list is the kernel's, ends with a null, and nothing here changes the environment.
+        // SAFETY: the list is null-terminated, and this program never modifies the environment.
         guard var entry = unsafe martlet_environment() else { return variables }
         while let text = unsafe entry.pointee {
             let line = unsafe String(cString: text)
@@ -108,10 +108,10 @@ public enum HostProcess {
         return variables
     }
 
-    /// Makes this process another program; it keeps its number, its streams and its environment. The first of
-    /// `arguments` is the name it is called under. Returns only by an error.
+    /// Replaces this process with another program (`exec`), keeping the process ID, streams and environment. The first
+    /// element of `arguments` is `argv[0]`. This method either throws or does not return.
     public static func become(path: String, arguments: [String]) throws(Errno) -> Never {
-        // SAFETY: the copies live until the kernel has taken them over, and end with a null.
+        // SAFETY: the string copies outlive the system call, and the array is null-terminated.
         var words: [UnsafeMutablePointer<CChar>?] = unsafe arguments.map { unsafe strdup($0) }
         unsafe words.append(nil)
         defer { unsafe words.forEach { unsafe free($0) } }
@@ -119,19 +119,19 @@ public enum HostProcess {
         preconditionFailure("a process that has become another runs no further here")
     }
 
-    /// Ends the process at once. What must be closed has been. Libraries get no last word: OpenSSL would free what a
-    /// loop may still be using.
+    /// Exits immediately. The caller must already have closed its resources. Library exit handlers do not run, because
+    /// OpenSSL's handler would free state that an event loop may still be using.
     public static func exit(_ code: Int32) -> Never {
         _ = fflush(nil)
         _exit(code)
     }
 
-    /// The kernel ends this process (SIGALRM) unless it is told another time before so many seconds are
-    /// over: for programs that must not hang, whatever they do.
+    /// Sets a watchdog: SIGALRM terminates the process after `seconds` unless this method is called again first. Use it
+    /// in programs that must never hang.
     public static func endAfter(seconds: UInt32) { _ = alarm(seconds) }
 
-    /// Writes text to standard error in one call, so that lines of several threads do not mix. What
-    /// the reader of a closed pipe does not take is lost: there is nowhere left to complain.
+    /// Writes text to standard error in one call, so that lines from different threads do not interleave. Write errors,
+    /// such as a closed pipe, are ignored because they cannot be reported anywhere.
     public static func writeError(_ text: String) {
         var text = text
         text.withUTF8 { bytes in

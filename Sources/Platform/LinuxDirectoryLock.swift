@@ -3,12 +3,11 @@ internal import Glibc
 public import Ports
 internal import Synchronization
 
-/// A lock on the file `.lock` of a directory.
+/// An exclusive lock on a directory's `.lock` file. Kafka's equivalent is `FileLock`.
 ///
-/// It belongs to the open file, so a second lock within this process is refused too, and it
-/// conflicts with the one that a Java broker takes on the same file. The kernel lets go of it when
-/// the process dies. The file itself stays: removing it would let two processes lock two different
-/// files of that name.
+/// The lock belongs to the open file description, so a second lock attempt in the same process also fails. It conflicts
+/// with the lock that a Java broker takes on the same file. The kernel releases it when the process dies. The file is
+/// never deleted, because two processes could then lock two different files with that name.
 public final class LinuxDirectoryLock: DirectoryLock {
     private let descriptor: Mutex<OwnedDescriptor?>
 

@@ -2,7 +2,7 @@ internal import CPlatform
 public import Ports
 internal import Synchronization
 
-/// The kernel's random numbers, fetched sixty-four at a time.
+/// A source of random numbers from the kernel, fetched in batches of 64.
 public final class LinuxEntropy: Entropy {
     private static let batch = 64
     private let stock = Mutex<[UInt64]>([])
@@ -18,14 +18,14 @@ public final class LinuxEntropy: Entropy {
         }
     }
 
-    /// Asks for up to 256 bytes at a time: so many come whole, without an interruption.
+    /// Requests 256 bytes per call, the most that the kernel returns without a short read or an interruption.
     private static func fetch() -> [UInt64] {
         var numbers: [UInt64] = []
         numbers.reserveCapacity(batch)
         while numbers.count < batch {
             var part = InlineArray<32, UInt64>(repeating: 0)
             var bytes = part.mutableSpan
-            // SAFETY: the kernel writes only inside the buffer that is lent.
+            // SAFETY: the kernel writes only within the borrowed buffer.
             let got = unsafe bytes.withUnsafeMutableBytes { buffer in
                 guard let base = buffer.baseAddress else { return Int64(0) }
                 return unsafe martlet_random(base, buffer.count)

@@ -5,30 +5,29 @@ internal import Model
 public import Ports
 internal import Synchronization
 
-/// An open file of Linux.
+/// An open file on Linux.
 ///
-/// Any thread may use it at any time. `close` takes effect once running calls, and sends that a
-/// connection still has queued, have ended: each of them counts as a use, and the descriptor lives
-/// as long as one does. The page cache is the buffer: nothing is kept here.
+/// This class is thread-safe. The descriptor is reference-counted, so `close` takes effect only after running calls and
+/// queued sends have completed. The class does no buffering of its own and relies on the page cache.
 public final class LinuxFile: File {
-    /// The most parts one system call takes.
+    /// The maximum number of buffers in one vectored system call.
     static let partsMax = Int(MARTLET_PARTS_MAX)
-    /// Reads longer than this look at the file's length before they allocate.
+    /// Reads longer than this many bytes are clamped to the file size before the buffer is allocated.
     private static let trustedReadLength = 1 << 16
     private static let pageSize = Int64(sysconf(Int32(_SC_PAGESIZE)))
 
     public let path: String
-    /// The device that holds the file, to know which disk a wait belongs to.
+    /// The ID of the device that stores the file, used to attribute blocking reads to a disk.
     public let device: UInt64
     private let raw: Int32
     private let uses = UseCount()
-    /// Whether what comes from the disk is remembered until somebody has checked it.
+    /// Whether ranges read from disk are tracked until a caller has verified them.
     private let isWatched = Atomic<Bool>(false)
     private let unchecked = Mutex(UncheckedRanges())
-    /// Whether there is any, for those who send what is in memory.
+    /// Whether `unchecked` is non-empty. It lets the zero-copy send path skip the lock.
     private let hasUnchecked = Atomic<Bool>(false)
 
-    /// Takes over an open descriptor.
+    /// Takes ownership of an open descriptor.
     init(adopting raw: Int32, path: String) throws(FileError) {
         self.path = path
         self.raw = raw
@@ -44,10 +43,10 @@ public final class LinuxFile: File {
 
     deinit { if !uses.isEnded { closeDescriptor() } }
 
-    // MARK: Uses
+    // MARK: Reference counting
 
-    /// Begins a use that outlasts a call: until it ends, `close` does not take effect. Nil if the
-    /// file is closed already.
+    /// Returns a reference that keeps the descriptor open, even after `close`, until the reference is released. Returns
+    /// nil if the file is already closed.
     public func use() -> FileUse? { beginUse() ? FileUse(self) : nil }
 
     private func beginUse() -> Bool {
@@ -76,7 +75,8 @@ public final class LinuxFile: File {
         if uses.close() { closeDescriptor() }
     }
 
-    /// With the file goes what is remembered of it: the kernel forgets what nobody has checked, too.
+    /// Closes the descriptor. The record of unverified ranges is lost with it, so this method first evicts those ranges
+    /// from the page cache.
     private func closeDescriptor() {
         for range in unchecked.withLock({ $0.ranges }) {
             martlet_forget_pages(raw, range.lowerBound, Int64(range.count))
@@ -109,11 +109,11 @@ public final class LinuxFile: File {
         }
         guard count > 0 else { return .empty }
         let storage = ByteStorage(capacity: count)
-        // SAFETY: the kernel writes at most `count - filled` bytes behind `filled`, inside the
-        // block, which nobody else can see yet.
+        // SAFETY: the kernel writes at most `count - filled` bytes after `filled`. That range is within the buffer,
+        // which is not shared yet.
         guard let base = unsafe storage.unsafeMutableBytes.baseAddress else { return .empty }
-        // A read that may not wait starts the disk nevertheless, and a quick disk answers within it: what is in memory
-        // has to be known before.
+        // A non-blocking read still starts disk I/O, and a fast disk can complete it during the call. Page cache
+        // residency must therefore be checked before the read.
         if isWatched.load(ordering: .relaxed), !isCached(at: offset, count: count) {
             noteUnchecked(from: offset, to: offset + Int64(count))
         }
@@ -131,7 +131,7 @@ public final class LinuxFile: File {
         return SharedBytes(storage, 0..<filled.count)
     }
 
-    /// Reads what is in memory, and says whether the disk is needed for the rest.
+    /// Reads the bytes that are in the page cache, and reports whether the remainder requires disk I/O.
     @unsafe
     private static func readCached(
         _ raw: Int32, _ base: UnsafeMutableRawPointer, count: Int, at offset: Int64
@@ -140,7 +140,7 @@ public final class LinuxFile: File {
         while filled < count {
             let got = unsafe martlet_pread_cached(
                 raw, base + filled, count - filled, offset + Int64(filled))
-            // An error is the plain read's to tell.
+            // On error, fall back to the blocking read, which reports the error.
             if got < 0 { return (filled, true) }
             if got == 0 { break }
             filled += Int(got)
@@ -148,7 +148,7 @@ public final class LinuxFile: File {
         return (filled, false)
     }
 
-    // MARK: What nobody has checked
+    // MARK: Unverified ranges
 
     public func watchDisk() {
         isWatched.store(true, ordering: .relaxed)
@@ -156,7 +156,8 @@ public final class LinuxFile: File {
         martlet_leave_access_time(raw)
     }
 
-    /// Before the disk is asked: pages count as cached before their bytes have come.
+    /// Marks a range as unverified. Call this method before the disk read, because the kernel reports pages as cached
+    /// while their read is still in flight.
     private func noteUnchecked(from start: Int64, to end: Int64) {
         guard isWatched.load(ordering: .relaxed) else { return }
         let page = Self.pageSize
@@ -183,16 +184,17 @@ public final class LinuxFile: File {
         return isResidentInUse(at: offset, count: count)
     }
 
-    /// What the kernel counts as cached may be on its way still, if somebody reads it through another descriptor; what
-    /// this one reads is unchecked until it has come.
+    /// Whether the range is cached and verified. A cached page may still be loading if it is being read through another
+    /// descriptor. Reads through this descriptor stay marked as unverified while they are in flight.
     func isResidentInUse(at offset: Int64, count: Int) -> Bool {
         !isUnchecked(offset..<offset + Int64(count)) && isCached(at: offset, count: count)
     }
 
-    /// Whether the page cache has the whole range, as far as the file goes. A kernel that cannot tell has nothing.
+    /// Whether the page cache holds the whole range, up to the end of the file. Returns false if the kernel does not
+    /// support the query.
     private func isCached(at offset: Int64, count: Int) -> Bool {
         if martlet_is_cached(raw, offset, Int64(count)) == 1 { return true }
-        // Behind the end is nothing to wait for.
+        // The part of the range beyond the end of the file needs no disk I/O.
         var facts = stat()
         guard unsafe fstat(raw, &facts) == 0 else { return false }
         let rest = Int64(facts.st_size) - offset
@@ -214,7 +216,7 @@ public final class LinuxFile: File {
         }
     }
 
-    /// Writes up to `partsMax` parts, going on after short writes, and answers with their length.
+    /// Writes up to `partsMax` buffers, continuing after short writes, and returns the number of bytes written.
     private func writeBatch(
         _ parts: ArraySlice<SharedBytes>, to raw: Int32, at offset: Int64
     ) throws(FileError) -> Int64 {
@@ -237,7 +239,7 @@ public final class LinuxFile: File {
                 let answer = unsafe martlet_pwritev(
                     raw, first, Int32(pending.count), offset + written)
                 guard answer > 0 else {
-                    // Nothing written and no error: the device takes no more.
+                    // A zero-byte write without an error is treated as a full device.
                     let code = answer == 0 ? ENOSPC : Int32(truncatingIfNeeded: -answer)
                     failure = FileError(Errno(code), operation: "write", path: path)
                     return
@@ -263,7 +265,7 @@ public final class LinuxFile: File {
         guard size > 0 else { return }
         try using("preallocate") { raw throws(FileError) in
             let answer = martlet_preallocate(raw, 0, size)
-            // A file system without reservations is served without them.
+            // Skip preallocation on file systems that do not support it.
             if answer == -EOPNOTSUPP || answer == -ENOSYS { return }
             try checked(Int64(answer), "preallocate", path)
         }
@@ -275,13 +277,13 @@ public final class LinuxFile: File {
         }
     }
 
-    /// Has the kernel begin to write: several files, synced in turn, are then waited for together.
+    /// Starts asynchronous writeback, so that the I/O of several files overlaps even if they are synced one by one.
     func beginWritingBack() {
         do throws(FileError) {
             try using("sync_file_range") { raw throws(FileError) in martlet_begin_writing_back(raw)
             }
         } catch {
-            // A closed file: the sync says so.
+            // The file is closed. The subsequent sync reports the error.
         }
     }
 

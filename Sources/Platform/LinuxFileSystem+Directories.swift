@@ -2,11 +2,11 @@ internal import Glibc
 public import Ports
 
 extension LinuxFileSystem {
-    /// What a directory says of an entry before anybody looks at it.
+    /// The entry type that `readdir` reports, without a `stat` call.
     private enum EntryKind {
         case directory
         case other
-        /// A link, or a file system that does not tell.
+        /// The entry is a symbolic link, or the file system does not report entry types.
         case unknown
     }
 
@@ -16,7 +16,7 @@ extension LinuxFileSystem {
             var isDirectory = kind == .directory
             if kind == .unknown {
                 var facts = stat()
-                // A link that leads nowhere counts as a file.
+                // A dangling symbolic link counts as a file.
                 isDirectory =
                     unsafe stat("\(directory)/\(name)", &facts) == 0
                     && facts.st_mode & S_IFMT == S_IFDIR
@@ -34,7 +34,7 @@ extension LinuxFileSystem {
         while true {
             errno = 0
             guard let entry = unsafe readdir(stream) else { break }
-            // SAFETY: the entry, with its zero-ended name, is valid until the next `readdir`.
+            // SAFETY: the entry and its null-terminated name are valid until the next `readdir`.
             let name = unsafe withUnsafePointer(to: &entry.pointee.d_name) { tuple in
                 unsafe String(cString: UnsafeRawPointer(tuple).assumingMemoryBound(to: CChar.self))
             }

@@ -2,16 +2,18 @@ internal import CPlatform
 internal import Glibc
 internal import Ports
 
-/// Large files on file systems that are mounted with `discard`.
+/// Deletion of large files on file systems mounted with `discard`.
 ///
-/// There the kernel tells the disk of all room that a commit of the journal has freed, and every sync behind it waits:
-/// for 1.5 GB half a second on a virtual disk. So such a file goes in steps, each with a commit of its own.
+/// On these file systems, each journal commit discards the blocks that it frees, and later syncs wait for that. Freeing
+/// 1.5 GB stalls them for half a second on a virtual disk. A large file is therefore truncated in steps, with one
+/// journal commit per step.
 extension LinuxFileSystem {
-    /// Takes some 4 ms where 1.5 GB take half a second. No page of the cache reaches across its end, so what was sent
-    /// from the file and is not read yet stays as it was.
+    /// The bytes freed per step. One step takes about 4 ms on a disk where 1.5 GB take half a second. No cached page
+    /// spans a step boundary, so data that was sent with zero-copy but not yet read by the peer stays intact.
     private static let roomPerStep: Int64 = 8 << 20
 
-    /// Removes a file, in steps if it is large, nobody reads it any more, and its file system discards.
+    /// Deletes a file. It frees the space in steps if the file is large, is not open elsewhere, and is on a file system
+    /// mounted with `discard`.
     func removeInSteps(_ path: String) throws(FileError) {
         var facts = stat()
         guard unsafe lstat(path, &facts) == 0 else { throw lastError("lstat", path) }
@@ -21,7 +23,7 @@ extension LinuxFileSystem {
         do throws(FileError) {
             file = OwnedDescriptor(adopting: try descriptor(path, O_RDWR))
         } catch {
-            // Steps spare others a wait; they are no reason to keep the file.
+            // Stepwise truncation only reduces latency, so delete the file even if it cannot be opened.
             return try remove(path)
         }
         try remove(path)
@@ -29,13 +31,13 @@ extension LinuxFileSystem {
         var rest = Int64(facts.st_size)
         while rest > 0 {
             rest = (rest - 1) / Self.roomPerStep * Self.roomPerStep
-            // It has no name any more: whatever fails here, the kernel frees the rest when it is closed.
+            // The file is already unlinked. If a step fails, the kernel frees the remainder on close.
             guard ftruncate(file.raw, Int(rest)) == 0, martlet_fsync(file.raw) == 0 else { return }
         }
     }
 
-    /// Whether a file system is mounted with `discard`, as `/proc/self/mountinfo` says. Where that cannot be read,
-    /// files go at once.
+    /// Whether `/proc/self/mountinfo` lists the device as mounted with `discard`. Returns false if that file cannot be
+    /// read.
     private func discardsRoom(onDevice device: dev_t) -> Bool {
         let mounts: String
         do throws(FileError) {

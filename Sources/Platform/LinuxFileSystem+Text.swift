@@ -3,19 +3,19 @@ internal import Glibc
 public import Ports
 
 extension LinuxFileSystem {
-    /// More is no text that somebody wrote.
+    /// The size limit for text files. A larger file is unlikely to be hand-written text.
     private static let textBytesMax = 64 << 20
     private static let partBytes = 1 << 16
 
-    /// The text of a file that a command line names. It may be a pipe, as a shell's `<(…)` is: without a length, and
-    /// read in sequence. What is not UTF-8 is Latin-1, in which every byte is a character, as Java's properties are.
+    /// Reads a text file named on a command line. The file is read sequentially, so it can be a pipe, such as a shell's
+    /// `<(…)`. Content that is not valid UTF-8 is decoded as Latin-1, as in Java properties files.
     public func text(of path: String) throws(FileError) -> String {
         let bytes = try bytes(of: path)
         if let text = String(validating: bytes, as: UTF8.self) { return text }
         return String(String.UnicodeScalarView(bytes.lazy.map { Unicode.Scalar($0) }))
     }
 
-    /// All that is in such a file.
+    /// Reads a file or pipe to its end. Throws if the content exceeds 64 MiB.
     public func bytes(of path: String) throws(FileError) -> [UInt8] {
         let file = OwnedDescriptor(adopting: try descriptor(path, O_RDONLY))
         var bytes: [UInt8] = []
@@ -37,7 +37,7 @@ extension LinuxFileSystem {
         return bytes
     }
 
-    /// Whether a file can be read again from its beginning, as a pipe cannot.
+    /// Whether the path is a regular file, which unlike a pipe can be read more than once.
     public func isPlainFile(_ path: String) -> Bool {
         var facts = stat()
         return unsafe stat(path, &facts) == 0 && facts.st_mode & S_IFMT == S_IFREG

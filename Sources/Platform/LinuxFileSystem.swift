@@ -3,7 +3,7 @@ internal import Glibc
 public import Model
 public import Ports
 
-/// The files of this machine.
+/// The `FileSystem` implementation backed by Linux system calls.
 public final class LinuxFileSystem: FileSystem {
     private static let fileMode: Int32 = 0o644
     private static let directoryMode: mode_t = 0o755

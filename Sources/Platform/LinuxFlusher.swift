@@ -2,21 +2,21 @@ public import Model
 public import Ports
 internal import Synchronization
 
-/// Group commit: the threads of a log directory that make written files durable.
+/// The group commit implementation for one log directory: a thread pool that syncs written files to disk.
 ///
-/// Up to sixteen files are synced side by side, each as soon as it is asked for. What finds no room waits, and is
-/// served together: the slower the disk, the larger the groups. A file asked for several times in a group is synced
-/// once. A group of many files and directories is made durable by one `syncfs`, which costs the disk one journal commit
-/// instead of one for each (1,000 files: 6 ms instead of 117 ms), unless the machine holds much that is to be written.
-/// Blocking work takes turns with the groups, and runs alone.
+/// Up to 16 files are synced concurrently, each as soon as it is requested. Further requests are queued and then synced
+/// as a group, so a slower disk produces larger groups. A file requested several times in a group is synced once. A
+/// group with many files and directories uses one `syncfs`, which needs one journal commit instead of one per file (6
+/// ms instead of 117 ms for 1,000 files), unless the machine has a large amount of dirty data. Blocking tasks alternate
+/// with the sync groups and run exclusively.
 ///
-/// Threads start when they are needed, and end after what was asked for when nobody holds the flusher any more.
+/// Threads start on demand. After the flusher is deallocated, they finish the pending requests and exit.
 public final class LinuxFlusher: Flusher {
     private let queue = Mutex(FlushQueue())
     private let threads = WorkerPool(name: "flusher", threadsMax: FlushQueue.width)
     private let group: SyncGroup
 
-    /// A flusher for the files below `directory`.
+    /// Creates a flusher for the files under `directory`.
     public init(for directory: String) { group = SyncGroup(directory, threads: threads) }
 
     public func sync(
@@ -32,7 +32,7 @@ public final class LinuxFlusher: Flusher {
 
     public var busySince: Instant? { queue.withLock { $0.blockedSince } }
 
-    /// Changes the queue, and answers with the turn that may begin by that.
+    /// Applies a change to the queue and returns the unit of work that can start as a result, if any.
     private func turn(after change: (inout FlushQueue) -> Void) -> FlushQueue.Turn? {
         let now = SystemClock.monotonic()
         return queue.withLock { queue in
@@ -53,7 +53,8 @@ public final class LinuxFlusher: Flusher {
     }
 
     private func run(_ turn: FlushQueue.Turn) {
-        // Told before the turn ends: a failure is heard before a later sync of the same file has succeeded.
+        // Post the completions before ending the turn, so that a failure is delivered before the success of a later
+        // sync of the same file.
         for (request, failure) in zip(turn.requests, group.sync(turn.requests)) {
             let completion = request.completion
             request.loop.post { completion(failure) }

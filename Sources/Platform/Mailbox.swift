@@ -1,11 +1,12 @@
 internal import Synchronization
 
-/// What other threads want a loop to run: an array behind a lock, swapped out whole once per turn.
+/// An event loop's queue of tasks from other threads. It is a lock-protected array that the loop swaps out once per
+/// iteration.
 ///
-/// A sender pays for a wake-up only if the loop is asleep or about to be: the flag changes under
-/// the lock that guards the array, so no letter is ever left behind by a loop that goes to sleep.
+/// A sender wakes the loop only if the loop is asleep or about to sleep. The same lock protects the sleep flag and the
+/// array, so a wakeup is never lost.
 final class Mailbox: Sendable {
-    /// Not a bare closure, for the reason that `Work` is none.
+    /// A posted task. It wraps the closure in a struct for the same reason as `Work`.
     struct Letter: Sendable {
         private let open: @Sendable () -> Void
 
@@ -23,7 +24,7 @@ final class Mailbox: Sendable {
 
     var isEmpty: Bool { state.withLock { $0.letters.isEmpty } }
 
-    /// Adds a letter. True if the caller must wake the loop.
+    /// Enqueues a task. Returns true if the caller must wake the loop.
     func put(_ letter: Letter) -> Bool {
         state.withLock { state in
             state.letters.append(letter)
@@ -33,7 +34,8 @@ final class Mailbox: Sendable {
         }
     }
 
-    /// Adds a letter that does not wake the loop yet. True if it sleeps: the caller must `call` soon.
+    /// Enqueues a task and defers the wakeup. Returns true if the loop is asleep, in which case the caller must invoke
+    /// `call` soon.
     func putQuietly(_ letter: Letter) -> Bool {
         state.withLock { state in
             state.letters.append(letter)
@@ -41,7 +43,7 @@ final class Mailbox: Sendable {
         }
     }
 
-    /// True if the loop still sleeps, and the caller must wake it.
+    /// Claims a deferred wakeup. Returns true if the loop is still asleep and the caller must wake it.
     func call() -> Bool {
         state.withLock { state in
             let mustWake = state.isAsleep
@@ -50,8 +52,7 @@ final class Mailbox: Sendable {
         }
     }
 
-    /// Exchanges the letters for an empty array, whose room is used again. The loop is awake from
-    /// here on.
+    /// Swaps the queued tasks with an empty array, reusing its capacity, and marks the loop as awake.
     func take(into empty: inout [Letter]) {
         state.withLock { state in
             state.isAsleep = false
@@ -59,7 +60,7 @@ final class Mailbox: Sendable {
         }
     }
 
-    /// Whether the loop may sleep: from now on the next letter wakes it.
+    /// Marks the loop as asleep if no task is queued, and returns whether it may sleep. The next task then wakes it.
     func fallAsleep() -> Bool {
         state.withLock { state in
             state.isAsleep = state.letters.isEmpty

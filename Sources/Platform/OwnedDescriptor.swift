@@ -1,26 +1,26 @@
 internal import Glibc
 
-/// A file descriptor with one owner, closed when the owner lets go.
+/// A uniquely owned file descriptor that is closed when the value is destroyed.
 public struct OwnedDescriptor: ~Copyable, Sendable {
-    /// The number, for calls that borrow it while the owner lives.
+    /// The descriptor number. It is valid only while this value exists.
     public let raw: Int32
 
-    /// Takes over an open descriptor.
+    /// Takes ownership of an open descriptor.
     public init(adopting raw: Int32) {
         precondition(raw >= 0, "an open descriptor")
         self.raw = raw
         Descriptors.noteOpened()
     }
 
-    /// Takes over the descriptor that a wrapped call answered with, or throws its error.
+    /// Takes ownership of the descriptor that a `CPlatform` call returned, or throws that call's error.
     public init(opening answer: Int32) throws(Errno) {
         self.init(adopting: try Errno.check(answer))
     }
 
-    /// Closes now and tells of a failure. The number is free in either case.
+    /// Closes the descriptor and throws if that fails. The descriptor number is released in either case.
     public consuming func close() throws(Errno) {
         let raw = self.raw
-        discard self  // or deinit would close a number the kernel may have given away again
+        discard self  // Otherwise deinit would close a number that the kernel may have reused.
         guard Descriptors.close(raw) == 0 else { throw Errno(errno) }
     }
 

@@ -1,12 +1,12 @@
 internal import CPlatform
 
-/// Takes pages of files to sockets without copying them, as `sendfile` does, but up to 1 MiB at a
-/// time: the kernel's own pipe behind `sendfile` holds 64 KiB, and each filling of it costs.
+/// A pipe for zero-copy transfers from files to sockets. It works like `sendfile` but moves up to 1 MiB at a time. The
+/// kernel's internal pipe for `sendfile` holds only 64 KiB, and each refill adds overhead.
 ///
-/// It belongs to one loop, and is empty between two calls.
+/// Each pipe belongs to one event loop and is empty between calls.
 public struct PagePipe: ~Copyable {
     private static let size: Int32 = 1 << 20
-    /// What `sendfile` moves with one filling.
+    /// The bytes that `sendfile` moves without a refill. Transfers up to this size use `sendfile` directly.
     private static let worthwhileMin = 64 << 10
 
     private var outlet: OwnedDescriptor?
@@ -14,8 +14,8 @@ public struct PagePipe: ~Copyable {
 
     public init() {}
 
-    /// Sends up to `count` bytes of `file` from `offset`, as many as the socket takes now. 0: the
-    /// file ends before `offset`.
+    /// Sends up to `count` bytes of `file` from `offset` without blocking. Returns the number of bytes sent, or 0 if
+    /// the file ends before `offset`.
     mutating func send(
         _ file: Int32, at offset: Int64, count: Int, to socket: Int32
     ) throws(Errno) -> Int {
@@ -30,7 +30,8 @@ public struct PagePipe: ~Copyable {
         return try Errno.check(answer)
     }
 
-    /// Without one, for want of descriptors or by the limit on an account's pipes, `sendfile` does.
+    /// Opens the pipe. If that fails because of the descriptor limit or the per-user pipe limit, `send` falls back to
+    /// `sendfile`.
     private mutating func open() {
         var (outlet, intake): (Int32, Int32) = (-1, -1)
         guard unsafe martlet_open_pipe(&outlet, &intake, Self.size) == 0 else { return }
@@ -38,7 +39,7 @@ public struct PagePipe: ~Copyable {
         self.intake = OwnedDescriptor(adopting: intake)
     }
 
-    /// What the socket did not take must not go before the next file.
+    /// Closes the pipe to discard bytes that the socket did not accept, so that they do not precede the next transfer.
     private mutating func close() {
         outlet = nil
         intake = nil

@@ -1,6 +1,7 @@
 internal import CPlatform
 
-/// What a wait has brought. It is the waiting thread's own, so that others may change meanwhile who watches.
+/// The events returned by one epoll wait. The waiting thread owns this buffer, so other threads can change the
+/// registrations during the wait.
 struct ArrivedEvents {
     private var events = [martlet_event](
         repeating: martlet_event(token: 0, events: 0), count: Int(MARTLET_EVENTS_MAX))
@@ -8,7 +9,7 @@ struct ArrivedEvents {
 
     subscript(index: Int) -> martlet_event { events[index] }
 
-    /// Waits on a `Poller`'s descriptor; negative nanoseconds wait for ever.
+    /// Waits on a `Poller`'s descriptor. A negative timeout waits indefinitely.
     mutating func wait(on epoll: Int32, nanoseconds: Int64) {
         let found = unsafe events.withUnsafeMutableBufferPointer { buffer in
             // SAFETY: the kernel writes at most `buffer.count` events.
@@ -19,11 +20,11 @@ struct ArrivedEvents {
     }
 }
 
-/// An epoll descriptor, the eventfd that wakes it, and who watches what.
+/// An epoll instance with its wakeup eventfd and its table of registered event sources.
 ///
-/// It belongs to whoever runs the loop's turn; waiting, and ringing, may be done at any time. An event carries slot and
-/// generation of its watch, so one that was under way when the watch ended reaches nobody, even if the slot is in use
-/// again.
+/// Only the thread that runs the loop iteration may access it, but waiting and signaling the eventfd are safe at any
+/// time. Each event carries the slot and generation of its registration. An event for a canceled registration is
+/// therefore dropped, even if the slot has been reused.
 struct Poller: ~Copyable {
     private struct Slot {
         var source: (any EventSource)?
@@ -46,16 +47,16 @@ struct Poller: ~Copyable {
         self.bell = bell
     }
 
-    /// The descriptor through which any thread may end a wait.
+    /// The eventfd that any thread can signal to interrupt a wait.
     var bellDescriptor: Int32 { bell.raw }
 
     /// The descriptor to wait on.
     var descriptor: Int32 { epoll.raw }
 
-    /// Whether a wait would bring something at once.
+    /// Whether a wait would return events immediately.
     var hasEvents: Bool { martlet_has_events(epoll.raw) }
 
-    /// Who an event is for, and what it says; nil if nobody watches any more.
+    /// Returns the source and readiness of an event, or nil for a wakeup or a canceled registration.
     func watcher(of event: martlet_event) -> (source: any EventSource, readiness: Readiness)? {
         let token = event.token
         guard token != Self.wakeToken else { return nil }
@@ -92,14 +93,14 @@ struct Poller: ~Copyable {
         freeSlots.append(watch.slot)
     }
 
-    /// Ends a watch whose descriptor stays open, so that the kernel has to be told.
+    /// Cancels a registration and removes the descriptor from epoll explicitly, because the descriptor stays open.
     mutating func unwatch(_ watch: Watch, of descriptor: Int32) {
         let answer = martlet_epoll_remove(epoll.raw, descriptor)
         precondition(answer == 0, "what is watched can be let go of")
         unwatch(watch)
     }
 
-    /// All who watch, each of whom is forgotten.
+    /// Cancels all registrations and returns their sources.
     mutating func takeSources() -> [any EventSource] {
         let sources = slots.compactMap(\.source)
         for slot in slots.indices where slots[slot].source != nil {

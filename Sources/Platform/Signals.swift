@@ -1,13 +1,13 @@
 internal import CPlatform
 internal import Glibc
 
-/// A signal that a program wants to hear of.
+/// A signal that a program can handle.
 public enum Signal: CaseIterable, Sendable {
-    /// SIGTERM: stop in order.
+    /// SIGTERM: a request for a graceful shutdown.
     case terminate
     /// SIGINT: Ctrl-C.
     case interrupt
-    /// SIGHUP: the terminal has gone. Not heard of where it is ignored at the start, as `nohup` has it.
+    /// SIGHUP: the terminal was closed. It is not delivered if it was ignored at startup, as under `nohup`.
     case hangUp
 
     var number: Int32 {
@@ -19,15 +19,15 @@ public enum Signal: CaseIterable, Sendable {
     }
 }
 
-/// Signals as events: the handler of a signal only writes its number to a pipe, and a thread of its
-/// own reads from there. Programs started later do not inherit this.
+/// Signal handling with a self-pipe. The signal handler only writes the signal number to a pipe, and a dedicated thread
+/// reads it. Child programs do not inherit the handlers.
 public enum Signals {
-    /// Lets writes to a peer that has gone fail with an error instead of ending the process. Every
-    /// program with connections calls this first.
+    /// Ignores SIGPIPE, so that writing to a disconnected peer returns an error instead of terminating the process.
+    /// Every program that uses sockets calls this method first.
     public static func ignoreBrokenPipes() { martlet_ignore_broken_pipes() }
 
-    /// Hands each arriving signal to `handler`, on a thread of its own, for the rest of the
-    /// process's life. Call once.
+    /// Calls `handler` on a dedicated thread for each signal received until the process exits. Call this method only
+    /// once.
     public static func watch(
         _ signals: [Signal], _ handler: @escaping @Sendable (Signal) -> Void
     ) throws(Errno) {

@@ -1,18 +1,18 @@
 public import Bytes
 internal import Glibc
 
-/// Standard input and output, for programs that are part of a pipe.
+/// Blocking access to standard input and output, for programs used in a shell pipeline.
 public enum StandardStreams {
-    /// Waits for input: up to `limit` bytes, none at its end.
+    /// Blocks until input is available and returns up to `limit` bytes. The result is empty at end of input.
     public static func read(atMost limit: Int) throws(Errno) -> SharedBytes {
         try read(STDIN_FILENO, atMost: limit)
     }
 
-    /// The same of any open descriptor.
+    /// Reads up to `limit` bytes from any open descriptor, blocking until input is available.
     static func read(_ descriptor: Int32, atMost limit: Int) throws(Errno) -> SharedBytes {
         let block = ByteStorage(capacity: limit)
         while true {
-            // SAFETY: nobody else sees the block yet.
+            // SAFETY: the buffer is not shared yet.
             let count = unsafe Glibc.read(descriptor, block.unsafeMutableBytes.baseAddress, limit)
             if count < 0, errno == EINTR { continue }
             guard count >= 0 else { throw Errno(errno) }
@@ -20,12 +20,12 @@ public enum StandardStreams {
         }
     }
 
-    /// Writes everything, waiting for the reader if need be.
+    /// Writes all bytes to standard output, blocking if necessary.
     public static func write(_ bytes: SharedBytes) throws(Errno) {
         var written = 0
         while written < bytes.count {
             let rest = bytes.suffix(from: written)
-            // SAFETY: the kernel reads the bytes while they are lent.
+            // SAFETY: the kernel reads the bytes only while they are borrowed.
             let count = unsafe rest.withUnsafeBytes { part in
                 unsafe Glibc.write(STDOUT_FILENO, part.baseAddress, part.count)
             }
@@ -35,19 +35,19 @@ public enum StandardStreams {
         }
     }
 
-    /// Waits until nobody reads the output any more.
+    /// Blocks until the reader of standard output closes its end.
     public static func waitForOutputToClose() {
         var output = pollfd(fd: STDOUT_FILENO, events: 0, revents: 0)
         while unsafe poll(&output, 1, -1) < 0, errno == EINTR {}
     }
 
-    /// Whether somebody types the input.
+    /// Whether standard input is a terminal.
     public static var isInputTerminal: Bool { isatty(STDIN_FILENO) == 1 }
     /// True if standard input is a terminal and this process is in its foreground process group. The kernel
     /// suspends a background process that reads from the terminal or changes its mode.
     public static var isForeground: Bool { tcgetpgrp(STDIN_FILENO) == getpgrp() }
-    /// Whether somebody sees the output at once.
+    /// Whether standard output is a terminal.
     public static var isOutputTerminal: Bool { isatty(STDOUT_FILENO) == 1 }
-    /// Whether somebody sees errors at once.
+    /// Whether standard error is a terminal.
     public static var isErrorTerminal: Bool { isatty(STDERR_FILENO) == 1 }
 }

@@ -2,15 +2,15 @@ internal import CPlatform
 internal import Glibc
 internal import Ports
 
-/// How a group of files is made durable. Small groups may be synced by several threads at once.
+/// The strategy for syncing a group of files: individually, or with one `syncfs`. Several threads may sync small groups
+/// concurrently.
 ///
-/// The directory stays open from the start: the kernel reports a lost write once to each descriptor
-/// that was open when it happened, and `syncfs` would know nothing of it through a descriptor
-/// opened afterwards.
+/// The directory is opened at initialization and stays open. The kernel reports a write error once to each descriptor
+/// that was open when the error occurred, so `syncfs` on a descriptor opened later would miss it.
 final class SyncGroup: Sendable {
     private let directory: String
-    /// The directory's descriptor and device; nil if it cannot be opened, then files are synced
-    /// singly.
+    /// The directory's descriptor and device. It is nil if the directory cannot be opened, and files are then synced
+    /// individually.
     private let root: (descriptor: Int32, device: UInt64)?
     private let threads: WorkerPool
 
@@ -29,8 +29,7 @@ final class SyncGroup: Sendable {
 
     deinit { if let root { _ = close(root.descriptor) } }
 
-    /// Syncs what several requests name, each thing once, files before paths, and answers with
-    /// each request's first failure.
+    /// Syncs each distinct file and then each distinct path in the requests. Returns the first failure of each request.
     func sync(_ requests: [FlushQueue.Request]) -> [FileError?] {
         if requests.isEmpty { return [] }
         if requests.count == 1, requests[0].files.count == 1, requests[0].paths.isEmpty {
@@ -58,7 +57,7 @@ final class SyncGroup: Sendable {
             let ofPaths = request.paths.lazy.compactMap { path in
                 pathPlaces[path].flatMap { outcome.paths[$0] }
             }
-            // A log that was deleted meanwhile must not hide a write that was lost.
+            // Prefer other errors to `notFound`, so that a concurrently deleted log does not mask a lost write.
             return ofFiles.first ?? ofPaths.first { $0.kind != .notFound } ?? ofPaths.first
         }
     }
@@ -72,8 +71,7 @@ final class SyncGroup: Sendable {
         else { return syncEach(files, paths) }
         let answer = Int64(martlet_syncfs(root.descriptor))
         let ofFiles = files.map { file in
-            // Files of another device or of another kind are not covered by the directory's file
-            // system.
+            // `syncfs` does not cover files on another device or other `File` implementations.
             guard let ours = file as? LinuxFile, ours.device == root.device else {
                 return Self.failure(of: file)
             }
@@ -85,7 +83,7 @@ final class SyncGroup: Sendable {
         return (ofFiles, ofPaths)
     }
 
-    /// What is gone is nowhere.
+    /// Whether the path exists on a different device. Returns false for a missing path.
     private static func isElsewhere(_ path: SyncPath, than device: UInt64) -> Bool {
         var facts = stat()
         switch path {
@@ -94,8 +92,8 @@ final class SyncGroup: Sendable {
         }
     }
 
-    /// Side by side: each takes the disk several round trips, and together they share commits of the journal and
-    /// flushes of the cache.
+    /// Syncs the files concurrently, and then the paths. Each sync needs several disk round trips, and concurrent syncs
+    /// share journal commits and cache flushes.
     private func syncEach(
         _ files: [any File], _ paths: [SyncPath]
     ) -> (files: [FileError?], paths: [FileError?]) {
@@ -106,17 +104,17 @@ final class SyncGroup: Sendable {
         return (ofFiles, threads.map(paths) { Self.failure(of: $0) })
     }
 
-    /// Whether the whole file system is synced for a group of `count` files and directories: one journal commit instead
-    /// of many, but everybody's data with it. It would wait for seconds where something else writes much.
+    /// Whether to use `syncfs` for a group of `count` files and directories. It needs only one journal commit, but it
+    /// also writes all other dirty data, which can take seconds if another process writes heavily.
     ///
-    /// - Parameter unwritten: bytes that the machine's files hold in memory only; negative if unknown.
+    /// - Parameter unwritten: Returns the number of dirty bytes in the page cache, or a negative value if unknown.
     static func syncsAll(count: Int, unwritten: () -> Int64) -> Bool {
         count > FlushQueue.width
             && unwritten() <= unwrittenMax + Int64(count) * unwrittenMaxForEach
     }
 
-    /// What a disk writes while it commits its journal a few times, and what it writes instead of
-    /// one more commit, which takes 2 to 3 ms beside other writers.
+    /// The dirty data limits for `syncfs`. The base is what a disk writes during a few journal commits. The allowance
+    /// per file is what it writes during one more commit, which takes 2 to 3 ms with concurrent writers.
     private static let unwrittenMax: Int64 = 32 << 20
     private static let unwrittenMaxForEach: Int64 = 1 << 20
 
@@ -138,7 +136,7 @@ final class SyncGroup: Sendable {
         }
     }
 
-    /// A closed file fails in a large group as it does in a small one.
+    /// Returns a file's result after `syncfs`. A closed file fails here too, as it does when synced individually.
     private func covered(_ file: LinuxFile, by answer: Int64) -> FileError? {
         do throws(FileError) {
             _ = try file.size()

@@ -1,16 +1,16 @@
 internal import CPlatform
 internal import Glibc
 
-/// A thread of the kernel with a name. Ends when its body returns; `join` waits for that.
+/// A named POSIX thread. It exits when its body returns, and `join` waits for that.
 public final class SystemThread: Sendable {
     private let handle: pthread_t
 
-    /// Starts a thread. Throws when the system gives no more threads.
+    /// Starts a thread. Throws if the system cannot create another thread.
     public init(name: String, _ body: @escaping @Sendable () -> Void) throws(Errno) {
         let start = unsafe Unmanaged.passRetained(Start(name: name, body: body))
         var handle = pthread_t()
-        // SAFETY: the new thread takes over the retained `start`; if there is none, it is released
-        // here.
+        // SAFETY: the new thread takes ownership of the retained `start`. If thread creation fails, it is released
+        // below.
         let code = unsafe pthread_create(
             &handle, nil,
             { argument in
@@ -35,10 +35,10 @@ public final class SystemThread: Sendable {
         precondition(code == 0, "a thread is joined once, and not by itself")
     }
 
-    /// Lets the thread's remains be cleared away without a `join`.
+    /// Detaches the thread, so that its resources are released on exit without a `join`.
     public func detach() { _ = pthread_detach(handle) }
 
-    /// A number that no other living thread has.
+    /// The ID of the calling thread, unique among running threads.
     public static var currentID: UInt { UInt(pthread_self()) }
 
     private final class Start: Sendable {

@@ -1,31 +1,31 @@
 internal import Glibc
 
-/// Standard input's terminal, read key by key and without an echo, until it is restored.
+/// A handle that puts standard input's terminal in raw mode (unbuffered, no echo) until `restore` is called.
 public struct TerminalMode: ~Copyable {
     private let before: termios
 
-    /// Takes over the terminal. Fails where standard input is none.
+    /// Switches the terminal to raw mode. Throws if standard input is not a terminal.
     public init() throws(Errno) {
         let found = try Self.current()
         var mode = found
         mode.c_lflag &= ~tcflag_t(ICANON | ECHO | ISIG | IEXTEN)
         mode.c_iflag &= ~tcflag_t(ICRNL | IXON)
-        // SAFETY: the kernel reads a value that lives here.
+        // SAFETY: the kernel reads a local variable that outlives the call.
         _ = try Errno.check(unsafe tcsetattr(STDIN_FILENO, TCSADRAIN, &mode))
         before = found
     }
 
     private static func current() throws(Errno) -> termios {
         var mode = termios()
-        // SAFETY: the kernel writes into a value that lives here.
+        // SAFETY: the kernel writes to a local variable that outlives the call.
         _ = try Errno.check(unsafe tcgetattr(STDIN_FILENO, &mode))
         return mode
     }
 
-    /// Gives the terminal back as it was. If that fails the terminal is gone.
+    /// Restores the previous terminal settings. A failure means that the terminal is closed, and is ignored.
     public borrowing func restore() {
         var mode = before
-        // SAFETY: as above.
+        // SAFETY: the kernel reads a local variable that outlives the call.
         _ = unsafe tcsetattr(STDIN_FILENO, TCSADRAIN, &mode)
     }
 }

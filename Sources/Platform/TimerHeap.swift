@@ -1,9 +1,8 @@
 internal import Model
 internal import Ports
 
-/// Armed deadlines: a binary heap by deadline, then by order of arming, in which each entry knows
-/// its place, so that disarming (what happens to most deadlines) costs no more than arming and
-/// leaves nothing behind.
+/// A binary heap of timers, ordered by deadline and then by scheduling order. Most timers are canceled, so each timer
+/// tracks its heap index. Canceling then costs no more than scheduling and leaves no tombstone.
 struct TimerHeap {
     private struct Entry {
         let deadline: Instant
@@ -19,7 +18,7 @@ struct TimerHeap {
         var work: Work?
         /// Index in `heap`; meaningless while `work` is nil.
         var place = 0
-        /// Raised at each reuse, so that an old id does not reach a new timer.
+        /// Incremented on each reuse, so that a stale ID cannot cancel a new timer.
         var generation: UInt32 = 0
     }
 
@@ -28,13 +27,13 @@ struct TimerHeap {
     private var freeSlots: [Int] = []
     private var sequence: UInt64 = 0
 
-    /// Number of armed deadlines.
+    /// The number of scheduled timers.
     var count: Int { heap.count }
 
     /// The earliest deadline.
     var earliest: Instant? { heap.first?.deadline }
 
-    /// A number that separates what was armed before from what is armed after.
+    /// The sequence number of the next timer. It separates existing timers from those scheduled later.
     var mark: UInt64 { sequence }
 
     mutating func arm(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
@@ -59,7 +58,7 @@ struct TimerHeap {
         remove(at: slots[slot].place)
     }
 
-    /// Takes out the earliest work that is due and was armed before `mark`.
+    /// Removes and returns the earliest timer's task if it has expired and was scheduled before `mark`.
     mutating func popDue(at now: Instant, before mark: UInt64) -> Work? {
         guard let first = heap.first, first.deadline <= now, first.sequence < mark else {
             return nil

@@ -1,8 +1,10 @@
 internal import Model
 
-/// Parts of a file that came from the disk and that nobody has checked since: ascending, and no two of them touch.
+/// The byte ranges of a file that were read from disk and have not been verified since. The ranges are sorted, and they
+/// neither overlap nor touch.
 struct UncheckedRanges {
-    /// With more of them, neighbours become one: what lies between is then checked once more than need be.
+    /// The maximum number of ranges. Beyond it, the two closest ranges merge, which only causes the gap between them to
+    /// be verified again.
     static let countMax = 64
 
     private(set) var ranges: [Range<Int64>] = []

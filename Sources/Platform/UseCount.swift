@@ -1,29 +1,30 @@
 internal import Synchronization
 
-/// Lets a resource be closed by one thread while others use it: it ends when it is closed *and*
-/// unused.
+/// An atomic reference count that lets one thread close a resource while others use it. The resource is released when
+/// it is both closed and unused.
 ///
 /// Legal transitions: open → closed (uses still running) → ended. No use begins after `close`.
 struct UseCount: ~Copyable, Sendable {
     private static let closed = 1 << 61
     private static let ended = 1 << 62
 
-    /// Running uses, plus the flags above.
+    /// The number of active uses, combined with the flags above.
     private let state = Atomic<Int>(0)
 
-    /// Begins a use. False if it is closed; then nothing must be used.
+    /// Begins a use. Returns false if the resource is closed, in which case the caller must not use it.
     func begin() -> Bool {
         let before = state.wrappingAdd(1, ordering: .acquiring).oldValue
         return before < Self.closed
     }
 
-    /// Ends a use, also one that `begin` refused. True if the caller must now end the resource.
+    /// Ends a use, including one for which `begin` returned false. Returns true if the caller must release the
+    /// resource.
     func end() -> Bool {
         let after = state.wrappingSubtract(1, ordering: .acquiringAndReleasing).newValue
         return after == Self.closed && claim()
     }
 
-    /// Closes; further calls change nothing. True if the caller must now end the resource.
+    /// Marks the resource as closed. This method is idempotent. Returns true if the caller must release the resource.
     func close() -> Bool {
         let before = state.bitwiseOr(Self.closed, ordering: .acquiringAndReleasing).oldValue
         return before == 0 && claim()
@@ -36,6 +37,6 @@ struct UseCount: ~Copyable, Sendable {
         ).exchanged
     }
 
-    /// Whether the resource was ended.
+    /// Whether the resource has been released.
     var isEnded: Bool { state.load(ordering: .acquiring) & Self.ended != 0 }
 }

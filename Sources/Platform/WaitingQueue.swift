@@ -1,9 +1,8 @@
 internal import Glibc
 
-/// State behind a lock, with threads that wait for it to change: a mutex and a condition of
-/// pthreads.
+/// A monitor: state protected by a pthread mutex, with a condition variable on which threads wait for changes.
 ///
-/// For the threads that may block (flushers, workers). Loops use a mailbox instead.
+/// Only threads that may block (flushers and workers) use it. Event loops use a `Mailbox` instead.
 @safe
 final class WaitingQueue<State>: @unchecked Sendable {
     // SAFETY: `state` is touched only while `mutex` is held. Both pthread objects have stable
@@ -45,7 +44,7 @@ final class WaitingQueue<State>: @unchecked Sendable {
         _ = unsafe pthread_mutex_unlock(mutex)
     }
 
-    /// Waits until `body` has an answer, asking anew after each change.
+    /// Blocks until `body` returns a non-nil value, evaluating it again after each change.
     func wait<R>(until body: (inout State) -> R?) -> R {
         _ = unsafe pthread_mutex_lock(mutex)
         defer { _ = unsafe pthread_mutex_unlock(mutex) }

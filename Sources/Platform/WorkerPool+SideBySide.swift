@@ -1,13 +1,13 @@
 extension WorkerPool {
-    /// Runs `body` for each item, on the caller's thread and on those of the pool, as many at once as the pool has.
-    /// Waits until all have ended, and answers with what came of each, in their order. The caller may be a thread of
-    /// the pool.
+    /// Runs `body` for each item concurrently, using the calling thread and the pool, with at most `threadsMax` at a
+    /// time. Blocks until all calls finish and returns the results in input order. It is safe to call from a pool
+    /// thread.
     func map<Item: Sendable, Outcome: Sendable>(
         _ items: [Item], _ body: @escaping @Sendable (Item) -> Outcome
     ) -> [Outcome] {
         guard items.count > 1 else { return items.map(body) }
         let progress = WaitingQueue(Progress<Outcome>(count: items.count))
-        // Whoever is free takes the next, so nothing waits for a thread that is busy or slow to wake.
+        // Any idle thread takes the next item, so no item waits for a thread that is busy or slow to wake.
         let work: @Sendable () -> Void = {
             while let index = progress.change({ $0.begin() }) {
                 let outcome = body(items[index])
@@ -27,7 +27,7 @@ private struct Progress<Outcome> {
 
     init(count: Int) { outcomes = Array(repeating: .none, count: count) }
 
-    /// Nil until all have ended.
+    /// All results, or nil until every item has finished.
     var all: [Outcome]? { ended == outcomes.count ? outcomes.compactMap { $0 } : nil }
 
     mutating func begin() -> Int? {

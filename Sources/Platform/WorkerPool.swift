@@ -1,5 +1,5 @@
-/// Threads for work that may block: cold reads, names to resolve. They start when there is more
-/// work than idle threads, up to a limit, and stay. What finds no thread waits in line.
+/// A thread pool for blocking work, such as uncached reads and name resolution. It starts threads on demand up to a
+/// limit and keeps them. Tasks are queued while all threads are busy.
 public final class WorkerPool: Sendable {
     private struct State {
         var work: [@Sendable () -> Void] = []
@@ -18,10 +18,10 @@ public final class WorkerPool: Sendable {
         self.threadsMax = threadsMax
     }
 
-    /// The threads end after the work given until now.
+    /// The threads exit after they finish the queued tasks.
     deinit { line.changeForAll { $0.isEnding = true } }
 
-    /// Runs `work` on some thread of the pool. From any thread; does not wait.
+    /// Submits `work` to the pool. This method is thread-safe and does not block.
     public func run(_ work: @escaping @Sendable () -> Void) {
         let needsThread = line.change { state in
             state.work.append(work)
@@ -37,7 +37,7 @@ public final class WorkerPool: Sendable {
             let line = self.line
             try SystemThread(name: name) { WorkerPool.serve(line) }.detach()
         } catch {
-            // The threads that run will come to the work; without a single one there is no way on.
+            // An existing thread will run the task. If there is none, the pool cannot make progress.
             let left = line.change { state in
                 state.started -= 1
                 return state.started

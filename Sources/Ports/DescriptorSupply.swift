@@ -1,14 +1,15 @@
-/// How near a process is to its limit of open descriptors, and what is given up by then (decision 0064). Each stage
-/// includes those before it.
+/// The level of file descriptor pressure in the process, which determines the load that it sheds (decision 0064). Each
+/// level includes the measures of the previous ones.
 public enum DescriptorSupply: Comparable, Sendable {
     case ample
-    /// From 81 % on: logs let go of what they can do without.
+    /// At least 81 % are in use: logs release the descriptors that they do not need.
     case low
-    /// From 88 % on: no client is let in.
+    /// At least 88 % are in use: new client connections are refused.
     case noneForClients
-    /// From 91 % on: nor is another node, or a probe.
+    /// At least 91 % are in use: connections from other nodes and from probes are refused too.
     case noneForConnections
-    /// From 94 % on: records are neither written nor read. The rest is for syncs, checkpoints and the metadata log.
+    /// At least 94 % are in use: records are neither written nor read. The remaining descriptors are reserved for
+    /// syncs, checkpoints and the metadata log.
     case spent
 
     @inlinable

@@ -1,7 +1,7 @@
 public import Bytes
 public import Model
 
-/// A failed file operation: the world's failure, to be answered by retry, refusal or an offline directory.
+/// An error from a file operation. The caller retries, rejects the request, or takes the log directory offline.
 public struct FileError: Error, Hashable, Sendable, CustomStringConvertible {
     public enum Kind: Hashable, Sendable {
         case notFound
@@ -11,15 +11,15 @@ public struct FileError: Error, Hashable, Sendable, CustomStringConvertible {
         case readOnly
         case tooManyOpenFiles
         case locked
-        /// EIO and everything else that means "do not trust this directory".
+        /// EIO, or any other error after which the directory must be treated as failed.
         case failed
     }
 
     public let kind: Kind
-    /// What was tried, as in `write`, `fdatasync`.
+    /// The operation that failed, such as `write` or `fdatasync`.
     public let operation: String
     public let path: String
-    /// The kernel's words, as in `No space left on device`.
+    /// The system's error message, such as `No space left on device`.
     public let reason: String
 
     public init(_ kind: Kind, operation: String, path: String, reason: String) {
@@ -31,8 +31,8 @@ public struct FileError: Error, Hashable, Sendable, CustomStringConvertible {
 
     public var description: String { "\(operation) \(path): \(reason)" }
 
-    /// What it means if a sync failed: the kernel tells so once, and the next sync succeeds although what was written
-    /// before is lost. Not even a full disk is waited for.
+    /// This error as the result of a failed sync: `noSpace` becomes the permanent `failed`. The kernel reports a sync
+    /// failure only once, so a retry would succeed even though the written data is lost.
     public var ofSync: FileError {
         guard kind == .noSpace else { return self }
         return FileError(.failed, operation: operation, path: path, reason: reason)
@@ -45,9 +45,9 @@ public enum OpenMode: Sendable {
     case read
     /// Must exist.
     case readWrite
-    /// Made if missing, kept if not.
+    /// Creates the file if it is missing, and keeps its contents otherwise.
     case create
-    /// Made if missing, emptied if not.
+    /// Creates the file if it is missing, and truncates it otherwise.
     case replace
 }
 
@@ -62,27 +62,27 @@ public struct DirectoryEntry: Hashable, Sendable {
     }
 }
 
-/// What is synced by its name, and so takes no descriptor while it waits. The kernel tells who opens a file later of a
-/// lost write only as long as it has the file in memory: records are not synced so.
+/// A file or directory that is synced by path, so that it holds no descriptor while it waits. Segment files are never
+/// synced this way, because the kernel reports a lost write to a newly opened descriptor only while it caches the file.
 public enum SyncPath: Hashable, Sendable {
-    /// A small file that is never changed but replaced, and whose loss a start notices.
+    /// A small file that is only ever replaced as a whole, and whose loss is detected at startup.
     case file(String)
     /// The creations, renames and removals in a directory.
     case directory(String)
 }
 
-/// Files by absolute path. Every call may block on the disk; all may come from any thread.
+/// The file system interface, which uses absolute paths. Every method is thread-safe and may block on disk I/O.
 public protocol FileSystem: AnyObject, Sendable {
     func open(_ path: String, _ mode: OpenMode) throws(FileError) -> any File
     /// Entries without `.` and `..`, sorted by name.
     func list(_ directory: String) throws(FileError) -> [DirectoryEntry]
     func exists(_ path: String) -> Bool
-    /// Makes the directory, and its missing parents if that is wanted; one that exists is fine.
+    /// Creates the directory and, with `withParents`, its missing parents. Succeeds if the directory already exists.
     func createDirectory(_ path: String, withParents: Bool) throws(FileError)
-    /// Removes a file; one that is missing is `.notFound`.
+    /// Removes a file. Throws `.notFound` if it does not exist.
     func remove(_ path: String) throws(FileError)
-    /// Removes a directory with all it holds, or a file; one that is missing is fine. Takes its time over large files
-    /// where others' syncs would have to wait for them.
+    /// Removes a file, or a directory recursively. Succeeds if the path does not exist. Large files are removed
+    /// gradually if their removal would otherwise stall other syncs.
     func removeTree(_ path: String) throws(FileError)
     /// Renames atomically, replacing the target. Durable only after `syncDirectory` of the parent.
     func rename(_ from: String, to: String) throws(FileError)
@@ -92,15 +92,15 @@ public protocol FileSystem: AnyObject, Sendable {
     func lock(_ directory: String) throws(FileError) -> any DirectoryLock
     /// When a file was last written, by the wall clock.
     func lastWritten(_ path: String) throws(FileError) -> Timestamp
-    /// Bytes free for this process on the file system of `path`.
+    /// Returns the number of bytes available to this process on the file system that contains `path`.
     func freeBytes(at path: String) throws(FileError) -> Int64
-    /// Bytes of the file system of `path`, used or free.
+    /// Returns the total size in bytes of the file system that contains `path`.
     func totalBytes(at path: String) throws(FileError) -> Int64
-    /// The number of the file system of `path`: where it is the same, the room is shared.
+    /// Returns the id of the file system that contains `path`. Paths with the same id share their free space.
     func volume(of path: String) throws(FileError) -> UInt64
-    /// A flusher of its own for files below `directory`.
+    /// Creates a dedicated flusher for the files under `directory`.
     func makeFlusher(for directory: String) -> any Flusher
-    /// Of the whole process. Does not block. Other worlds have no limit.
+    /// The file descriptor pressure of the whole process. Does not block. Simulated file systems default to `ample`.
     var descriptorSupply: DescriptorSupply { get }
 }
 
@@ -116,30 +116,30 @@ public protocol File: AnyObject, Sendable {
     func size() throws(FileError) -> Int64
     /// Up to `count` bytes from `offset`; fewer only at the end of the file.
     func read(at offset: Int64, count: Int) throws(FileError) -> SharedBytes
-    /// Writes all parts one after the other from `offset` on, gathered into as few system calls as can be.
-    /// On failure an unknown part of them is written.
+    /// Writes all parts consecutively at `offset`, in as few system calls as possible. After a failure, an unknown
+    /// portion of them may have been written.
     func write(_ parts: [SharedBytes], at offset: Int64) throws(FileError)
-    /// Cuts or extends to `size` bytes.
+    /// Truncates or extends the file to `size` bytes.
     func truncate(to size: Int64) throws(FileError)
     /// Reserves disk blocks up to `size` without changing the file's length.
     func preallocate(upTo size: Int64) throws(FileError)
-    /// Blocks until what was written, and the length, is durable.
+    /// Blocks until the written data and the file length are durable.
     func sync() throws(FileError)
     /// Whether the range is in memory, so that sending it will not wait for the disk.
     func isResident(at offset: Int64, count: Int) -> Bool
-    /// From now on reads bring nothing from the disk but what they ask for, and the file remembers what of that nobody
-    /// has checked: until `noteChecked`, `isResident` is false for it. Files of other worlds need not.
+    /// Disables read-ahead and starts to track the ranges that were read from disk but not verified. `isResident`
+    /// returns false for such a range until `noteChecked` is called. Simulated files may ignore this.
     func watchDisk()
-    /// These bytes were read, and are what was written.
+    /// Records that the bytes in `range` were read and verified.
     func noteChecked(_ range: Range<Int64>)
-    /// Closes once nobody uses the file any more; further calls fail with `.failed`. Idempotent.
+    /// Closes the file once all operations in progress finish. Later calls fail with `.failed`. Idempotent.
     func close()
 }
 
 extension FileSystem {
     public var descriptorSupply: DescriptorSupply { .ample }
 
-    /// Blocks until it is durable.
+    /// Syncs a file or directory by path, and blocks until it is durable.
     public func sync(_ path: SyncPath) throws(FileError) {
         switch path {
         case .file(let path): try open(path, .readWrite).sync()
@@ -147,8 +147,7 @@ extension FileSystem {
         }
     }
 
-    /// Makes an empty file whose name is all that it says, durably. Blocks on the disk. If there is no room for it,
-    /// nothing has changed.
+    /// Durably creates an empty marker file. Blocks on disk I/O. If this throws `noSpace`, nothing has changed.
     public func leaveMark(_ name: String, in directory: String) throws(FileError) {
         try open("\(directory)/\(name)", .create).close()
         do throws(FileError) {
@@ -164,18 +163,18 @@ extension File {
     public func noteChecked(_ range: Range<Int64>) {}
 }
 
-/// Makes files of one log directory durable off the loops (group commit). One per directory, so that a
-/// stalled disk holds back only its own partitions.
+/// A worker that syncs the files of one log directory outside the event loops (group commit). Each directory has its
+/// own, so that a stalled disk delays only its own partitions.
 public protocol Flusher: AnyObject, Sendable {
-    /// Syncs what was written to `files` before the call, and after them `paths`, all of
-    /// which lie in the flusher's; then runs `completion` on `loop` with the first failure, or nil. Requests
-    /// that name the same file end in their order, others in any. Those that have to wait are served together.
+    /// Syncs the data written to `files` before this call, and then `paths`, which must be in the flusher's directory.
+    /// Then runs `completion` on `loop` with the first error, or nil. Requests for the same file complete in order;
+    /// others may complete in any order. Queued requests are batched.
     func sync(
         _ files: [any File], paths: [SyncPath], on loop: any Loop,
         completion: @escaping @Sendable (FileError?) -> Void)
 
-    /// Runs other blocking work (checkpoints, snapshots, deletion), one piece at a time and in order, after the syncs
-    /// asked for before it.
+    /// Runs other blocking work (checkpoints, snapshots, deletion) serially and in order, after all previously
+    /// requested syncs.
     func perform(_ work: @escaping @Sendable () -> Void)
 
     /// When the oldest running sync began, or the work that queued syncs wait for. Nil if no sync is pending. From any

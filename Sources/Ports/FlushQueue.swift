@@ -1,14 +1,15 @@
 public import Model
 
-/// What waits for a flusher, what runs, and whose turn it is (decision 0063).
+/// The scheduler of a flusher, which tracks queued and running sync requests (decision 0063).
 ///
-/// All requests that wait begin together, as one turn: at once if they fit beside those that run, and else when enough
-/// of these have ended. So a quiet disk is waited for once, and the groups of a busy one grow.
+/// All queued requests start together as one batch, called a turn. A turn starts immediately if it fits next to the
+/// running ones, and otherwise when enough of them have finished. A request on an idle disk thus waits for a single
+/// sync, while batches grow on a busy disk.
 public struct FlushQueue: Sendable {
-    /// Files and directories that are synced side by side. A turn with more, or with other work, runs alone.
+    /// The maximum number of concurrent file and directory syncs. A larger turn, or one with other work, runs alone.
     public static let width = 16
 
-    /// What `Flusher.sync` was called with.
+    /// The arguments of one `Flusher.sync` call.
     public struct Request: Sendable {
         public let files: [any File]
         public let paths: [SyncPath]
@@ -16,14 +17,14 @@ public struct FlushQueue: Sendable {
         public let completion: @Sendable (FileError?) -> Void
     }
 
-    /// Requests, and after them one piece of other work: neither can starve the other.
+    /// A batch of sync requests, followed by at most one item of other work, so that neither can starve the other.
     public struct Turn: Sendable {
         fileprivate let number: UInt64
         public let requests: [Request]
         public let work: (@Sendable () -> Void)?
-        /// Files and directories; one that is named twice counts twice.
+        /// The number of files and directories to sync, including duplicates.
         fileprivate let count: Int
-        /// Nil once the requests are served.
+        /// The time at which syncing started, or nil once the sync requests are complete.
         fileprivate var syncingSince: Instant?
         fileprivate let began: Instant
     }
@@ -37,7 +38,7 @@ public struct FlushQueue: Sendable {
 
     public init() {}
 
-    /// When the oldest sync that runs began.
+    /// The start time of the oldest running sync.
     public var busySince: Instant? { running.first?.syncingSince }
 
     /// When the turn began that pending syncs depend on: a running sync, or other work with syncs queued behind it.
@@ -45,7 +46,7 @@ public struct FlushQueue: Sendable {
         busySince ?? (requests.isEmpty ? nil : running.first?.began)
     }
 
-    /// Whether anything has not begun.
+    /// True if any request or work item is queued.
     public var isWaiting: Bool { !requests.isEmpty || !work.isEmpty }
 
     public mutating func add(
@@ -59,7 +60,7 @@ public struct FlushQueue: Sendable {
 
     public mutating func add(work: @escaping @Sendable () -> Void) { self.work.append(work) }
 
-    /// The turn that may begin now, if any. It runs until `end`.
+    /// Starts and returns the next turn, or returns nil if none may start now. The turn runs until `end` is called.
     public mutating func begin(at now: Instant) -> Turn? {
         guard isWaiting, running.isEmpty || fitsBesideRunning else { return nil }
         turnCount += 1
@@ -72,7 +73,7 @@ public struct FlushQueue: Sendable {
         return turn
     }
 
-    /// The turn that runs alone has served its requests, and goes on with its work.
+    /// Records that the only running turn has completed its sync requests and starts its other work.
     public mutating func workBegins() {
         precondition(running.count == 1, "work runs alone")
         running[0].syncingSince = nil
@@ -80,8 +81,8 @@ public struct FlushQueue: Sendable {
 
     public mutating func end(_ turn: Turn) { running.removeAll { $0.number == turn.number } }
 
-    /// The kernel reports a lost write once to each descriptor: of two syncs of a file at the same time, one would be
-    /// told that all is well.
+    /// True if the queued requests may start next to the running turns. A file is never synced twice concurrently,
+    /// because the kernel reports a lost write only once per descriptor, so one of the syncs would wrongly succeed.
     private var fitsBesideRunning: Bool {
         guard work.isEmpty, running.allSatisfy({ $0.work == nil }),
             running.reduce(requestedCount, { $0 + $1.count }) <= Self.width

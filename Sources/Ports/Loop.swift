@@ -1,13 +1,13 @@
 public import Model
 
-/// An armed deadline, to be disarmed by the loop that armed it.
+/// The id of a scheduled timer. Only the loop that scheduled the timer can cancel it.
 public struct TimerID: Hashable, Sendable {
     public let rawValue: UInt64
     public init(rawValue: UInt64) { self.rawValue = rawValue }
 }
 
-/// Work that waits in a collection. Swift wraps a bare closure for each generic type that it is put into: an
-/// allocation, and one more call when it runs.
+/// A wrapper for storing a closure in a collection. It avoids the thunk that Swift creates when a bare closure is
+/// stored in a generic type, which costs an allocation and an extra call.
 public struct Work {
     private let run: () -> Void
 
@@ -16,18 +16,18 @@ public struct Work {
     public func callAsFunction() { run() }
 }
 
-/// One owner of state: everything posted to it runs one thing at a time, in the order of posting.
+/// An event loop. It runs posted work serially and in order, so the state that it owns needs no locks.
 ///
-/// On Linux a loop is a thread around epoll; in the simulator all loops share one thread and virtual time.
-/// A turn is: read events, run posted work and due timers, then the end-of-turn work, then sleep.
+/// On Linux a loop is a thread that waits on epoll. In the simulator all loops share one thread and virtual time. Each
+/// iteration ("turn") reads events, runs posted work and due timers, runs the end-of-turn work, and then sleeps.
 public protocol Loop: AnyObject, Sendable {
-    /// The monotonic time of this turn: read once per turn. Only from work that runs on this loop.
+    /// The monotonic time, cached once per turn. Use it only on this loop.
     var now: Instant { get }
 
-    /// The monotonic time at this moment: it tells how long something took within the turn. Read by the caller.
+    /// The current, uncached monotonic time, for measuring durations within a turn.
     var clock: Instant { get }
 
-    /// The wall clock of this turn. Only from work that runs on this loop.
+    /// The wall-clock time, cached once per turn. Use it only on this loop.
     var wallTime: Timestamp { get }
 
     /// Whether the caller runs on this loop.
@@ -37,29 +37,29 @@ public protocol Loop: AnyObject, Sendable {
     /// the order of posting.
     func post(_ work: @escaping @Sendable () -> Void)
 
-    /// The same for work that is soon done: what one loop posts so within a moment shares a wake-up, or needs none.
+    /// Like `post`, for short tasks. Tasks that one loop posts in quick succession share a wake-up, or need none.
     func postGathered(_ work: @escaping @Sendable () -> Void)
 
     /// Runs `work` on this loop at the first turn at or after `deadline`. Only on this loop.
     @discardableResult
     func arm(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID
 
-    /// Forgets an armed deadline; one that has run, or was never armed, is ignored. Only on this loop.
+    /// Cancels a timer. A timer that has already fired or is unknown is ignored. Call it only on this loop.
     func disarm(_ timer: TimerID)
 
-    /// Runs `work` once at the end of this turn, before the loop sleeps: the place to write what the
-    /// turn's events have gathered. Only on this loop.
+    /// Runs `work` once at the end of this turn, before the loop sleeps. Use it to flush writes that were batched
+    /// during the turn. Call it only on this loop.
     func atEndOfTurn(_ work: @escaping () -> Void)
 }
 
 extension Loop {
-    /// Where time stands still while work is done.
+    /// The default for loops with virtual time, which does not advance during a turn.
     public var clock: Instant { now }
 
     public func postGathered(_ work: @escaping @Sendable () -> Void) { post(work) }
 }
 
-/// Chance. On Linux the kernel's, in the simulator a seed's.
+/// A source of randomness: the kernel's on Linux, and a seeded generator in the simulator.
 public protocol Entropy: AnyObject, Sendable {
     /// Sixty-four random bits. From any thread.
     func next() -> UInt64

@@ -1,14 +1,14 @@
-/// A reference that may travel anywhere, to something that only its loop may touch.
+/// A `Sendable` wrapper for a value that may be accessed only on its own event loop, like SwiftNIO's `NIOLoopBound`.
 ///
-/// Loops hand each other references in posted work (`this partition's append is done, tell that
-/// connection`). The compiler cannot see that the receiver unpacks them on the right loop, so this box
-/// checks it at run time, in release too.
+/// Loops pass references to each other in posted work, for example to notify a connection that an append is complete.
+/// The compiler cannot verify that the value is unwrapped on the right loop, so this type checks it at run time, even
+/// in release builds.
 @frozen
 public struct LoopBound<Value>: @unchecked Sendable {
     // SAFETY: `value` is touched only in `take`, which traps on any other loop than the owner's.
     @usableFromInline let value: Value
 
-    /// The owner.
+    /// The loop that owns the value.
     public let loop: any Loop
 
     @inlinable
@@ -17,14 +17,14 @@ public struct LoopBound<Value>: @unchecked Sendable {
         self.loop = loop
     }
 
-    /// The thing itself. Traps anywhere but on its loop.
+    /// Returns the value. Traps if called outside the owning loop.
     @inlinable
     public func take() -> Value {
         precondition(loop.isCurrent, "what belongs to a loop is touched only there")
         return value
     }
 
-    /// Runs `body` with the thing: at once if this is its loop, else posted there.
+    /// Runs `body` with the value: immediately if the caller is on the owning loop, and otherwise by posting it there.
     @inlinable
     public func run(_ body: @escaping @Sendable (Value) -> Void) {
         if loop.isCurrent {
@@ -34,7 +34,7 @@ public struct LoopBound<Value>: @unchecked Sendable {
         }
     }
 
-    /// The same for a body that is soon done: see `Loop.postGathered`.
+    /// Like `run`, for a short `body`. See `Loop.postGathered`.
     @inlinable
     public func runGathered(_ body: @escaping @Sendable (Value) -> Void) {
         if loop.isCurrent {
@@ -44,13 +44,13 @@ public struct LoopBound<Value>: @unchecked Sendable {
         }
     }
 
-    /// Runs `body` with the thing, later.
+    /// Posts `body` to the owning loop, where it runs later with the value.
     @inlinable
     public func post(_ body: @escaping @Sendable (Value) -> Void) {
         loop.post { body(take()) }
     }
 
-    /// The same for a body that is soon done.
+    /// Like `post`, for a short `body`. See `Loop.postGathered`.
     @inlinable
     public func postGathered(_ body: @escaping @Sendable (Value) -> Void) {
         loop.postGathered { body(take()) }

@@ -1,39 +1,39 @@
 public import Model
 
-/// Why keys, certificates or other settings of TLS cannot be used.
+/// An error in the TLS keys, certificates or settings.
 public struct TLSError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// For an operator: what is wrong, and what to do about it. Without secrets.
+    /// A message for the operator that states the problem and the remedy. It contains no secrets.
     public let description: String
 
     public init(_ description: String) { self.description = description }
 }
 
-/// What came of a renewal.
+/// The result of reloading a TLS context.
 public enum TLSRenewal: Hashable, Sendable {
-    /// Settings and stores are as they were.
+    /// Neither the settings nor the key and trust stores have changed.
     case unchanged
     case renewed
-    /// All is as it was.
+    /// The new settings were rejected, and the old ones remain in effect.
     case refused(TLSError)
 }
 
-/// One end's part in encrypted streams: the certificate that it shows, whom it believes, what it speaks. Made by
-/// `Transport.makeTLSContext`, given to sockets as `SocketOptions.tls`. Sockets that listen and that connect may share
-/// one, on all loops.
+/// The TLS state of one endpoint: its certificate, trust store and protocol settings. Create it with
+/// `Transport.makeTLSContext` and pass it in `SocketOptions.tls`. Server and client sockets on all loops may share one.
 public protocol TLSContext: AnyObject, Sendable {
-    /// The subject of its own certificate, as `Connection.peerSubject`; nil without one.
+    /// The subject of the endpoint's certificate in the format of `Connection.peerSubject`, or nil without a
+    /// certificate.
     var subject: String? { get }
 
     /// Describes the parts of the current settings that are unsupported and ignored.
     var warnings: [String] { get }
 
-    /// Has connections that begin from now on use `settings`; those that stand go on as they are. Stores are read anew
-    /// even if the settings are the same. What cannot be used, or shows another name than before, is refused. From any
-    /// thread.
+    /// Applies `settings` to new connections; established connections are unaffected. The key and trust stores are
+    /// reloaded even if the settings are unchanged. Invalid settings, and a certificate with a different name than
+    /// before, are rejected. Thread-safe.
     ///
     /// - Parameters:
-    ///   - isTrial: nothing changes in any case.
-    ///   - done: runs on a thread that may wait.
+    ///   - isTrial: only validates the settings, without applying them.
+    ///   - done: called on a thread that may block.
     func renew(
         _ settings: TLSSettings, isTrial: Bool, done: @escaping @Sendable (TLSRenewal) -> Void)
 }

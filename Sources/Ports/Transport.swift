@@ -11,7 +11,7 @@ public struct NetworkError: Error, Hashable, Sendable, CustomStringConvertible {
         case reset
         case timedOut
         case unresolvable
-        /// There is no encrypted stream: the other end speaks no TLS, or one of the two does not believe the other.
+        /// The TLS handshake failed: the peer does not use TLS, or one side does not trust the other's certificate.
         case insecure
         case failed
     }
@@ -32,9 +32,9 @@ public struct NetworkError: Error, Hashable, Sendable, CustomStringConvertible {
     public var description: String { "\(operation) \(address): \(reason)" }
 }
 
-/// Why a connection ended.
+/// The reason why a connection was closed.
 public enum CloseReason: Hashable, Sendable {
-    /// The peer closed in order.
+    /// The peer closed the connection normally.
     case closedByPeer
     /// The connection broke: reset, host unreachable, connect failed.
     case failed(NetworkError)
@@ -42,7 +42,7 @@ public enum CloseReason: Hashable, Sendable {
     case closedLocally
     /// A frame's length was negative or above the limit.
     case invalidFrame(length: Int64)
-    /// Nothing moved for the connection's idle limit.
+    /// The connection had no traffic for its idle timeout.
     case idle
 }
 
@@ -58,21 +58,22 @@ extension CloseReason: CustomStringConvertible {
     }
 }
 
-/// How the byte stream is cut.
+/// The way in which the byte stream is split into frames.
 public enum Framing: Hashable, Sendable {
-    /// Kafka's: int32 length, then that many bytes; longer than `limit` closes the connection.
+    /// Kafka's framing: an int32 length followed by that many bytes. A frame longer than `limit` closes the connection.
     case lengthPrefixed(limit: Int)
-    /// No cutting: whatever one read brought.
+    /// No framing: the bytes of each read are delivered as they arrive.
     case none
 
-    /// A frame of more bytes is told of when it begins.
+    /// The size above which the handler is notified of a frame's start (`ConnectionHandler.began`).
     public static let largeMin = 16 << 10
 }
 
-/// Looks at bytes that come from a disk before they are sent. They begin where a unit of the file begins.
+/// An integrity check for file data that is read from disk before it is sent. The data starts at the boundary of a
+/// unit, such as a record batch.
 public struct PieceCheck: Sendable {
-    /// How many bytes at the beginning are whole units, all of them right; nil for damage, of which the maker of
-    /// the check is told by itself. Runs on any thread.
+    /// Returns the length of the prefix that consists of complete, valid units, or nil if the data is corrupt. The
+    /// closure itself reports corruption to its creator. It may run on any thread.
     public let wholeBytes: @Sendable (SharedBytes) -> Int?
 
     public init(_ wholeBytes: @escaping @Sendable (SharedBytes) -> Int?) {
@@ -80,11 +81,11 @@ public struct PieceCheck: Sendable {
     }
 }
 
-/// One piece of an answer.
+/// One part of an outgoing message.
 public enum OutgoingPiece: Sendable {
     case bytes(SharedBytes)
-    /// `count` bytes of a file from `offset`, sent without passing through this process where that can be. What
-    /// has to come from the disk is looked at by `check` first, if there is one.
+    /// `count` bytes of a file at `offset`, sent zero-copy if possible. If `check` is set, it first verifies any data
+    /// that has to be read from disk.
     case file(any File, offset: Int64, count: Int, check: PieceCheck? = nil)
 
     /// Length on the wire.
@@ -96,36 +97,38 @@ public enum OutgoingPiece: Sendable {
     }
 }
 
-/// A byte stream to a peer. It lives on one loop, and is used only there.
+/// A byte stream to a peer. It is confined to one event loop.
 public protocol Connection: AnyObject {
     /// The peer's `address:port`.
     var peer: String { get }
-    /// The loop the connection lives on.
+    /// The event loop that owns the connection.
     var loop: any Loop { get }
-    /// The subject of the certificate that the peer of an encrypted stream has shown and that is believed, as Java's
-    /// X500Principal writes it (RFC 2253): `CN=ann,O=Example`. Known before the first frame is received.
+    /// The subject of the peer's verified TLS certificate, in the format of Java's X500Principal (RFC 2253):
+    /// `CN=ann,O=Example`. It is available before the first frame is received.
     var peerSubject: String? { get }
     /// Bytes given to `send` that the kernel has not taken yet.
     var unsentByteCount: Int { get }
     /// Returns when bytes last arrived from the peer, including those of an incomplete frame, or nil if unknown.
     /// May cost a system call, so callers use it only when a timeout expires.
     func lastReceiveTime() -> Instant?
-    /// Queues `pieces` in order; they leave with everything else of this turn in as few system calls as
-    /// can be. With length-prefixed framing the caller includes the length. Ignored once closed.
+    /// Queues `pieces` in order. All data queued in one loop turn is written in as few system calls as possible. With
+    /// length-prefixed framing, the caller includes the length. Does nothing after the connection is closed.
     func send(_ pieces: [OutgoingPiece])
     /// Stops or resumes reading: back-pressure to the peer.
     func setReading(_ isReading: Bool)
-    /// From the next frame on, a longer one closes the connection. With length-prefixed framing only.
+    /// Sets the maximum frame size, starting with the next frame. A longer frame closes the connection. Applies only to
+    /// length-prefixed framing.
     func setFrameLimit(_ limit: Int)
-    /// Has the stream go on on another loop: `makeHandler` runs there, and its handler hears `frames` first. This
-    /// connection is over, and its handler hears nothing more, not even that. False, and nothing has changed, where it
-    /// cannot be: something is on its way out, or half received.
+    /// Moves the stream to another loop. `makeHandler` runs on that loop, and the new handler first receives `frames`.
+    /// This connection object becomes invalid, and its handler gets no further calls, not even `closed`.
+    ///
+    /// Returns false, and changes nothing, if data is still queued for sending or a frame is partly received.
     func move(
         to loop: any Loop, hearing frames: [SharedBytes],
         _ makeHandler: @escaping @Sendable (any Connection) -> any ConnectionHandler
     ) -> Bool
-    /// Closes after what is queued has left, or at once with `discarding`. The handler's `closed` is called
-    /// later, on the loop.
+    /// Closes the connection after the queued data is sent, or immediately with `discarding`. The handler's `closed` is
+    /// called later, on the loop.
     func close(discarding: Bool)
 }
 
@@ -133,32 +136,32 @@ extension Connection {
     public var peerSubject: String? { nil }
     /// By default a connection does not track partial frames.
     public func lastReceiveTime() -> Instant? { nil }
-    /// Where peers are known, the limit of the socket's options does.
+    /// Does nothing by default. For trusted peers, the limit in the socket options is sufficient.
     public func setFrameLimit(_ limit: Int) {}
 
-    /// Connections of other worlds stay where they are.
+    /// Returns false by default: simulated connections do not move between loops.
     public func move(
         to loop: any Loop, hearing frames: [SharedBytes],
         _ makeHandler: @escaping @Sendable (any Connection) -> any ConnectionHandler
     ) -> Bool { false }
 }
 
-/// What happens on a connection, always on its loop.
+/// The receiver of a connection's events. All methods are called on the connection's loop.
 public protocol ConnectionHandler: AnyObject {
-    /// An outgoing connection stands. Not called for accepted ones.
+    /// Called when an outgoing connection is established. Not called for accepted connections.
     func connected(_ connection: any Connection)
-    /// Frames arrived, in order, without their length. They are slices of the read buffer: keep a
-    /// `detached()` copy of small ones held for long.
+    /// Called with the received frames, in order and without their length prefix. The frames are slices of the read
+    /// buffer, so use `detached()` to retain a small one for long.
     func received(_ frames: [SharedBytes], on connection: any Connection)
-    /// A frame longer than `Framing.largeMin` has begun and is not all here. Nothing more of it is read while the
-    /// connection is not.
+    /// Called when a frame longer than `Framing.largeMin` has started to arrive but is incomplete. No more of it is
+    /// read while reading is paused with `setReading`.
     func began(frameOf byteCount: Int, on connection: any Connection)
-    /// Everything queued has been taken by the kernel, after `send` had to queue.
+    /// Called when the kernel has accepted all data that `send` had to queue.
     func drained(_ connection: any Connection)
-    /// The end; nothing follows. Called once, for failed outgoing attempts too.
+    /// Called exactly once, as the last event. It is also called when a connection attempt fails.
     func closed(_ connection: any Connection, _ reason: CloseReason)
-    /// The process has ended without a word, in a world that goes on: only what leads back to the handler is to be let
-    /// go.
+    /// Called when a simulated process is killed while the simulation continues. The handler must only break its
+    /// reference cycles.
     func processEnded()
 }
 
@@ -167,23 +170,25 @@ extension ConnectionHandler {
     public func began(frameOf byteCount: Int, on connection: any Connection) {}
 }
 
-/// Options of a listening or connecting socket. Zero or nil leaves the kernel's choice.
+/// The options of a listening or connecting socket. Zero or nil selects the kernel's default.
 public struct SocketOptions: Sendable {
     public var framing: Framing
-    /// Streams are encrypted by TLS, with what this has in force when they begin; nil for plaintext.
+    /// The TLS context, or nil for plaintext. Each connection uses the settings in effect when it starts.
     public var tls: (any TLSContext)?
     public var sendBufferBytes: Int
     public var receiveBufferBytes: Int
     public var backlog: Int
-    /// Closes a connection on which nothing moved for so long.
+    /// The idle timeout, after which a connection without traffic is closed.
     public var idleLimit: Duration?
-    /// Has the kernel ask the other one, each second in which nothing comes, whether the connection is still
-    /// there, and closes one whose other end does not know it, or says nothing for so long. A process that is
-    /// slow, or stopped, has a kernel that answers.
+    /// The TCP keepalive timeout. The kernel probes an idle connection every second, and closes it if the peer resets
+    /// it or does not respond for this long. A slow or stopped peer process is not affected, because its kernel still
+    /// responds.
     public var silenceLimit: Duration?
-    /// Limit of an outgoing attempt, with the handshake of an encrypted stream; an accepted one has as long for that.
+    /// The timeout for an outgoing connection, including the TLS handshake. It also limits the handshake of an accepted
+    /// connection.
     public var connectTimeout: Duration
-    /// From when on a listener closes new connections at once; nil: it takes descriptors to the last.
+    /// The file descriptor pressure at which a listener closes new connections immediately. Nil means that it never
+    /// does.
     public var refusesFrom: DescriptorSupply?
     /// While this closure returns true, a listener accepts connections until `DescriptorSupply.noneForConnections`,
     /// regardless of `refusesFrom`. Runs on the listener's first loop.
@@ -213,28 +218,29 @@ public struct SocketOptions: Sendable {
 
 /// A listening socket.
 public protocol Listener: AnyObject, Sendable {
-    /// The port in force (the one chosen, if 0 was asked for).
+    /// The bound port. If port 0 was requested, this is the port that the kernel chose.
     var port: UInt16 { get }
     func close()
 }
 
-/// The network.
+/// The network interface, which creates listeners and outgoing connections.
 public protocol Transport: AnyObject, Sendable {
-    /// Listens on `host:port` (empty host: all addresses; port 0: any). Accepted connections are spread over
-    /// `loops`; `accept` runs on the connection's loop and answers with its handler, or nil to refuse it.
+    /// Listens on `host:port`. An empty host binds all addresses, and port 0 selects a free port. Accepted connections
+    /// are distributed over `loops`. `accept` runs on the connection's loop and returns its handler, or nil to reject
+    /// it.
     func listen(
         host: String, port: UInt16, options: SocketOptions, loops: [any Loop],
         accept: @escaping @Sendable (any Connection) -> (any ConnectionHandler)?
     ) throws(NetworkError) -> any Listener
 
-    /// Begins to connect; the outcome reaches `handler` on `loop`, on which the call must be made. Names
-    /// are resolved anew each time, without blocking the loop.
+    /// Starts to connect, and reports the result to `handler` on `loop`. Call it on `loop`. Host names are resolved for
+    /// every attempt, without blocking the loop.
     func connect(
         host: String, port: UInt16, options: SocketOptions, on loop: any Loop,
         handler: any ConnectionHandler
     ) -> any Connection
 
-    /// Reads keys and certificates for encrypted streams; may wait for a disk.
+    /// Creates a TLS context by loading its keys and certificates. May block on disk I/O.
     func makeTLSContext(_ settings: TLSSettings) throws(TLSError) -> any TLSContext
 
     /// Resolves a host name or address literal to addresses in the format of `Connection.peer`, without the port.

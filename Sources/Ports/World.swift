@@ -1,4 +1,5 @@
-/// Everything a node may use of the world. Linux and the simulator each make one per node.
+/// The environment of one node: file system, network, randomness and event loops. Linux and the simulator each provide
+/// one per node.
 public struct World: Sendable {
     public let fileSystem: any FileSystem
     public let transport: any Transport

@@ -1,19 +1,19 @@
 public import Bytes
 public import Model
 
-/// An entry of the `.txnindex`: what a read_committed consumer must skip (KIP-98; `AbortedTxn`
-/// schema).
+/// An entry of the `.txnindex` file: a transaction whose records `read_committed` consumers must skip (KIP-98; Kafka's
+/// `AbortedTxn`).
 public struct AbortedTransaction: Hashable, Sendable {
-    /// Bytes of an entry.
+    /// The encoded size of an entry in bytes.
     public static let size = 34
     private static let version: Int16 = 0
 
     public let producerID: ProducerID
     /// Offset of the transaction's first record on the partition.
     public let firstOffset: Offset
-    /// Offset of its marker.
+    /// The offset of the abort marker.
     public let lastOffset: Offset
-    /// The last stable offset when it ended: a fetch below it need not look further.
+    /// The last stable offset at the time of the abort. A fetch that ends below it need not search later entries.
     public let lastStableOffset: Offset
 
     public init(

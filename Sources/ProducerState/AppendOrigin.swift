@@ -1,16 +1,14 @@
-/// Who brings a batch to the log, and so which checks it must pass.
+/// The source of an appended batch, which determines how it is validated (Kafka's `AppendOrigin`).
 public enum AppendOrigin: Hashable, Sendable {
     /// A producer: epochs, sequences and duplicates are checked.
     case client
-    /// A coordinator on this node, with offsets or transaction markers: epochs are checked, and
-    /// there are no sequences.
+    /// A coordinator on this node, writing offsets or transaction markers. Epochs are checked; there are no sequences.
     case coordinator
-    /// The leader of the partition, which has checked: nothing is.
+    /// Replication from the partition leader, which has already validated the batch. Nothing is checked.
     case replication
-    /// The log itself, read after a start: nothing is checked.
+    /// A replay of the local log at startup. Nothing is checked.
     case recovery
 
-    /// Whether the batch is in the leader's log already, so that refusing it would make logs
-    /// differ.
+    /// True if the batch is already in the leader's log, so that rejecting it would make the replicas diverge.
     var isSettled: Bool { self == .replication || self == .recovery }
 }

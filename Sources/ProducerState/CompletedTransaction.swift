@@ -3,7 +3,7 @@ public import Model
 /// A transaction whose marker was appended.
 public struct CompletedTransaction: Hashable, Sendable {
     public let producerID: ProducerID
-    /// Offset of its first record here.
+    /// The offset of the transaction's first record in this partition.
     public let firstOffset: Offset
     /// Offset of its marker.
     public let lastOffset: Offset
@@ -23,7 +23,7 @@ public struct CompletedTransaction: Hashable, Sendable {
         self.lastStableOffset = lastStableOffset
     }
 
-    /// What the `.txnindex` must hold about it; nil for a committed one.
+    /// The `.txnindex` entry for this transaction, or nil if it was committed.
     public var abortedTransaction: AbortedTransaction? {
         guard isAborted else { return nil }
         return AbortedTransaction(

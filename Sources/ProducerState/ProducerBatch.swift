@@ -1,7 +1,7 @@
 public import Model
 internal import Records
 
-/// What is remembered of a batch to know it again when the producer repeats it (KIP-98).
+/// The metadata of an appended batch, retained to detect a producer's retry of it (KIP-98; Kafka's `BatchMetadata`).
 public struct ProducerBatch: Hashable, Sendable {
     /// Sequence number of the last record; -1 if the batch had none.
     public let lastSequence: Int32
@@ -27,7 +27,7 @@ public struct ProducerBatch: Hashable, Sendable {
             offsetDelta: header.lastOffsetDelta, timestamp: header.maxTimestamp)
     }
 
-    /// The offset that a repeated batch is answered with.
+    /// The batch's base offset, which is returned in the response to a duplicate.
     public var firstOffset: Offset { lastOffset - Int64(offsetDelta) }
 
     /// Sequence number of the first record; sequences wrap from 2147483647 to 0.

@@ -1,9 +1,9 @@
 public import Model
 internal import Records
 
-/// One producer on one partition.
+/// The state of one producer on one partition (Kafka's `ProducerStateEntry`).
 public struct ProducerEntry: Hashable, Sendable {
-    /// Batches remembered: a producer may have that many requests under way (KIP-98).
+    /// The number of batches retained, which equals a producer's maximum number of in-flight requests (KIP-98).
     public static let batchesMax = 5
 
     public let producerID: ProducerID
@@ -12,9 +12,9 @@ public struct ProducerEntry: Hashable, Sendable {
     /// The newest batches of that epoch, oldest first, at most `batchesMax`. Empty after a marker
     /// that raised the epoch.
     public internal(set) var batches: [ProducerBatch] = []
-    /// Leadership of the transaction log that sent the last marker; -1 before any.
+    /// The coordinator epoch of the last transaction marker, or -1 if there was none.
     public internal(set) var coordinatorEpoch: Int32 = -1
-    /// Of the last batch or marker: what expiry counts from.
+    /// The timestamp of the last batch or marker, from which expiration is measured.
     public internal(set) var lastTimestamp: Timestamp
     /// Where the open transaction begins on this partition; nil without one.
     public internal(set) var transactionFirstOffset: Offset?
@@ -30,7 +30,7 @@ public struct ProducerEntry: Hashable, Sendable {
     /// Offset of the last record, -1 if this epoch has written none.
     public var lastOffset: Offset { batches.last?.lastOffset ?? .none }
 
-    /// The remembered batch that `header` repeats.
+    /// Returns the retained batch of which `header` is a duplicate, or nil.
     func duplicate(of header: RecordBatchHeader) -> ProducerBatch? {
         guard header.producerEpoch == epoch else { return nil }
         return batches.first {
@@ -38,14 +38,14 @@ public struct ProducerEntry: Hashable, Sendable {
         }
     }
 
-    /// Sequences belong to an epoch: those of another one are forgotten.
+    /// Switches to `epoch`. Sequence numbers are per epoch, so a change discards the retained batches.
     mutating func enter(epoch: Int16) {
         guard self.epoch != epoch else { return }
         self.epoch = epoch
         batches.removeAll(keepingCapacity: true)
     }
 
-    /// Takes back an older batch of this epoch. The newest is known, and they come in the order of their offsets.
+    /// Restores an older batch of the current epoch, inserting it before the latest one. Call this in offset order.
     mutating func recall(_ batch: ProducerBatch, epoch: Int16) {
         guard self.epoch == epoch, let last = batches.last else { return }
         guard batch.lastSequence >= 0, batch.lastOffset < last.firstOffset else { return }

@@ -1,13 +1,13 @@
-/// Why the contents of a `.snapshot` file are not used. The log is read instead, from an older
+/// The reason why a producer `.snapshot` file is invalid. The state is then rebuilt by replaying the log from an older
 /// snapshot or from its start.
 public enum ProducerSnapshotError: Error, Hashable, Sendable {
     /// A version other than 1.
     case unsupportedVersion(Int16)
-    /// The checksum is not that of the bytes.
+    /// The stored CRC does not match the data.
     case crcMismatch(stored: UInt32, computed: UInt32)
-    /// The file is not as long as its entries.
+    /// The file size does not match the entry count.
     case invalidLength(entries: Int, bytes: Int)
-    /// An entry with a value that no producer has, or a second one of the same producer.
+    /// An entry has an invalid value or a duplicate producer id.
     case invalidEntry(index: Int)
 }
 

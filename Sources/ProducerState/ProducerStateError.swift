@@ -1,18 +1,17 @@
 public import Model
 
-/// Why a producer's batch, or a transaction's marker, is refused.
+/// The reason why a batch or a transaction marker fails validation against the producer state.
 public enum ProducerStateError: Error, Hashable, Sendable {
-    /// The first sequence number does not follow the last one; -1 stands for "none yet in this
-    /// epoch".
+    /// The batch's first sequence number does not follow the last one. `last` is -1 if the epoch has no batch yet.
     case outOfOrderSequence(last: Int32, received: Int32)
-    /// The producer was fenced by a newer epoch of itself.
+    /// The producer was fenced by a newer epoch of the same producer id.
     case fencedEpoch(current: Int16, received: Int16)
     /// A batch outside a transaction while the producer has one open.
     case transactionOpen(since: Offset)
-    /// The marker comes from an older leadership of the transaction log than the last one.
+    /// The marker has a lower coordinator epoch than the previous marker.
     case fencedCoordinator(current: Int32, received: Int32)
 
-    /// What the peer is told.
+    /// The error code for the response.
     public var errorCode: ErrorCode {
         switch self {
         case .outOfOrderSequence: .outOfOrderSequenceNumber

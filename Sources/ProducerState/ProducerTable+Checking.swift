@@ -2,15 +2,15 @@ internal import Model
 public import Records
 
 extension ProducerTable {
-    /// Decides whether the log may take a batch, without changing anything.
+    /// Validates a batch before it is appended. The table is not modified.
     ///
-    /// Its offsets are not looked at. A batch without a producer id always passes.
+    /// The batch's offsets are ignored. A batch without a producer id always passes.
     ///
     /// - Parameters:
-    ///   - marker: what a control batch says.
-    ///   - mustStartAtZero: refuse an unknown producer whose first sequence is not 0. So do
-    ///     transactional producers of `transaction.version` 2, whose epochs tell lost state from
-    ///     a new one (KIP-890).
+    ///   - marker: the transaction marker of a control batch.
+    ///   - mustStartAtZero: rejects an unknown producer whose first sequence number is not 0. This applies to
+    ///     transactional producers with `transaction.version` 2, whose epochs distinguish lost state from a new
+    ///     producer (KIP-890).
     public func check(
         _ batch: RecordBatchHeader, marker: EndTransactionMarker? = nil, origin: AppendOrigin,
         mustStartAtZero: Bool = false
@@ -49,7 +49,7 @@ extension ProducerTable {
     private func checkSequence(
         of batch: RecordBatchHeader, against entry: ProducerEntry
     ) throws(ProducerStateError) {
-        // A new epoch starts over, and so does one that has written nothing here yet.
+        // The sequence starts at 0 in a new epoch, and in an epoch that has no batch in this partition yet.
         let last = batch.producerEpoch == entry.epoch ? entry.lastSequence : -1
         let expected = last < 0 ? 0 : RecordBatchHeader.sequence(last, advancedBy: 1)
         guard batch.baseSequence == expected else {

@@ -15,7 +15,7 @@ extension ProducerTable {
     private static let snapshotVersion: Int16 = 1
     private static let entrySize = 46
 
-    /// The file that tells of every batch below `mapEndOffset`, after which it is named.
+    /// Encodes a snapshot that covers all batches below `mapEndOffset`. The file is named after that offset.
     public func snapshot() -> SharedBytes {
         var writer = ByteWriter(capacity: At.entries + entries.count * Self.entrySize)
         writer.int16(Self.snapshotVersion)
@@ -35,8 +35,8 @@ extension ProducerTable {
         return writer.finish()
     }
 
-    /// The table of a snapshot that is named after `offset`. Producers that have expired since
-    /// are left out. The log must then be replayed from `offset` on.
+    /// Decodes the snapshot that was taken at `offset`, omitting expired producers. The caller must then replay the log
+    /// from `offset`.
     public init(
         snapshot bytes: SharedBytes, at offset: Offset, expiration: Duration, now: Timestamp
     ) throws(ProducerSnapshotError) {
@@ -72,13 +72,13 @@ extension ProducerTable {
 }
 
 extension ProducerTable {
-    /// Whether a producer that a snapshot told of wrote at `start` or above.
+    /// Returns true if any known producer has a record at or above `start`.
     public func hasWritten(from start: Offset) -> Bool {
         entries.values.contains { $0.lastOffset >= start }
     }
 
-    /// Takes back a batch that lies below the snapshot which this table was made from: that keeps the last one of each
-    /// producer, and a producer may repeat any of its last five. They come in the order of their offsets.
+    /// Restores duplicate detection for a batch below the loaded snapshot. A snapshot stores only each producer's last
+    /// batch, but a producer may retry any of its last five. Call this in offset order.
     public mutating func recall(_ batch: RecordBatchHeader) {
         guard batch.hasProducerID, !batch.isControl, batch.lastOffset < mapEndOffset else { return }
         entries[batch.producerID]?.recall(ProducerBatch(batch), epoch: batch.producerEpoch)
@@ -86,8 +86,7 @@ extension ProducerTable {
 }
 
 extension ProducerEntry {
-    /// One entry of a snapshot; nil if its values cannot be those of a producer that wrote below
-    /// `end`.
+    /// Decodes one snapshot entry. Returns nil if a value is invalid or an offset is not below `end`.
     fileprivate init?(_ bytes: SharedBytes, below end: Offset) {
         let producerID = ProducerID(bytes.integer(at: 0))
         let lastSequence: Int32 = bytes.integer(at: 10)

@@ -2,8 +2,8 @@ public import Model
 internal import Records
 
 extension ProducerTable {
-    /// The first offset that read_committed consumers may not reach yet: that of the oldest
-    /// transaction which is open, or ended by a marker that is not replicated. Nil without any.
+    /// The first offset of the oldest transaction that is open or whose marker is not replicated yet, or nil if there
+    /// is none. `read_committed` consumers must not read at or above it.
     public var firstUnstableOffset: Offset? {
         guard let undecided = open.first?.firstOffset else {
             return unreplicated.first?.firstOffset
@@ -12,16 +12,16 @@ extension ProducerTable {
         return min(undecided, decided)
     }
 
-    /// The last stable offset of a log with this high watermark and start. Nobody need have told of the high watermark
-    /// before: where a log was read again it may stand still, above all that was learnt.
+    /// Returns the last stable offset for the given high watermark and log start offset. It does not require a prior
+    /// call to `highWatermarkAdvanced`, because after a log replay the high watermark may not move again.
     public func lastStableOffset(highWatermark: Offset, logStartOffset: Offset) -> Offset {
         let undecided = open.first?.firstOffset ?? highWatermark
         let decided = unreplicated.first { $0.lastOffset >= highWatermark }?.firstOffset
         return min(max(min(undecided, decided ?? undecided), logStartOffset), highWatermark)
     }
 
-    /// Forgets ended transactions whose markers are below the high watermark; answers whether
-    /// `firstUnstableOffset` may have moved.
+    /// Removes the completed transactions whose markers are below the high watermark. Returns true if
+    /// `firstUnstableOffset` may have changed.
     @discardableResult
     public mutating func highWatermarkAdvanced(to highWatermark: Offset) -> Bool {
         guard !unreplicated.isEmpty else { return false }
@@ -30,19 +30,19 @@ extension ProducerTable {
         return unreplicated.count < before
     }
 
-    /// The log was cut off below `logStartOffset` (retention or DeleteRecords).
+    /// Applies a new log start offset after retention or DeleteRecords.
     public mutating func logStartAdvanced(to logStartOffset: Offset) {
         unreplicated.removeAll { $0.lastOffset < logStartOffset }
         mapEndOffset = max(mapEndOffset, logStartOffset)
     }
 
-    /// Nothing more is known up to the log's end `offset`: the table stands there from now on.
+    /// Moves `mapEndOffset` to the log end offset `offset` without applying any batch.
     public mutating func stand(at offset: Offset) {
         unreplicated.removeAll { $0.lastOffset < offset }
         mapEndOffset = offset
     }
 
-    /// Ends the transaction of the marker's producer, if it has one open here.
+    /// Completes the producer's open transaction on this partition, if it has one.
     mutating func applyMarker(
         _ marker: EndTransactionMarker, of batch: RecordBatchHeader
     ) -> CompletedTransaction? {
@@ -57,15 +57,15 @@ extension ProducerTable {
         entry.transactionFirstOffset = nil
         entries[batch.producerID] = entry
 
-        // A marker without records before it moves nothing: the coordinator sends one to every
-        // partition that was enlisted, also to those that were never written.
+        // A marker without preceding records completes nothing. The coordinator sends one to every partition that was
+        // added to the transaction, including those that were never written to.
         guard let firstOffset else { return nil }
         open.removeAll { $0.producerID == batch.producerID }
         let completed = CompletedTransaction(
             producerID: batch.producerID, firstOffset: firstOffset, lastOffset: batch.lastOffset,
             isAborted: !marker.isCommit,
             lastStableOffset: open.first?.firstOffset ?? batch.nextOffset)
-        // Mostly at the end: where a log is read again there may be very many.
+        // Search from the end, where the position usually is. The list can be very long during a log replay.
         let before = unreplicated.lastIndex { $0.firstOffset <= firstOffset }
         unreplicated.insert(completed, at: before.map { $0 + 1 } ?? 0)
         return completed

@@ -1,51 +1,49 @@
 public import Model
 public import Records
 
-// The producers of one partition, after KIP-98 and Kafka's producer state manager.
+// The producer state of one partition, following KIP-98 and Kafka's `ProducerStateManager`.
 //
-// A producer numbers its records per partition. From the last five batches of each producer the
-// leader knows a repeated batch, which it answers with the old offset, and a gap, which it
-// refuses. The same table knows where each open transaction began, hence the last stable offset.
+// A producer assigns sequence numbers to its records per partition. The leader retains each producer's last five
+// batches. It responds to a duplicate with the original offset and rejects a sequence gap. The table also tracks the
+// first offset of each open transaction, which determines the last stable offset.
 //
-// The table is a function of the log: applying every batch in order gives it, and a snapshot only
-// saves reading the log from its start. So `apply` cannot refuse; what a leader would refuse,
-// `check` says before the batch is written.
+// The table is derived entirely from the log by applying every batch in order; a snapshot only shortens that replay.
+// `apply` therefore never fails. The leader validates a batch with `check` before it writes the batch.
 //
-//   open --marker--> completed, not replicated --high watermark above the marker--> forgotten
+//   open --marker--> completed, not replicated --high watermark above the marker--> removed
 //
-// Invariants: transactions are sorted by first offset; each entry with `transactionFirstOffset`
-// has one in `open`, and the other way round; no entry remembers more than five batches.
+// Invariants: transactions are sorted by first offset; an entry has a `transactionFirstOffset` exactly if it has a
+// transaction in `open`; no entry retains more than five batches.
 
-/// What one partition remembers of its producers and transactions.
+/// The producer and transaction state of one partition (Kafka's `ProducerStateManager`).
 public struct ProducerTable: Sendable {
-    /// Whether a batch is new.
+    /// The result of validating a batch.
     public enum Verdict: Hashable, Sendable {
-        /// It is: write it, then `apply` it.
+        /// The batch is new. Write it, then call `apply`.
         case append
-        /// It was written before: answer with the offset and time of then.
+        /// The batch was already written. Respond with its original offset and timestamp.
         case duplicate(of: ProducerBatch)
     }
 
-    /// How long a silent producer is remembered (`producer.id.expiration.ms`).
+    /// How long the state of an inactive producer is retained (`producer.id.expiration.ms`).
     public var expiration: Duration
 
-    /// The table tells of every batch below this offset.
+    /// The offset below which all batches have been applied to the table.
     public internal(set) var mapEndOffset: Offset
 
     var entries: [ProducerID: ProducerEntry] = [:]
-    /// Sorted by first offset.
+    /// The open transactions, sorted by first offset.
     public internal(set) var open: [OpenTransaction] = []
-    /// Sorted by first offset: their markers are not below the high watermark yet.
+    /// The completed transactions whose markers are not yet below the high watermark, sorted by first offset.
     public internal(set) var unreplicated: [CompletedTransaction] = []
 
-    /// An empty table that stands at `offset`.
+    /// Creates an empty table whose `mapEndOffset` is `offset`.
     public init(expiration: Duration, at offset: Offset = .zero) {
         self.expiration = expiration
         mapEndOffset = offset
     }
 
-    /// Forgets everything and stands at `offset`: the log was truncated to nothing there, or will
-    /// be replayed from there.
+    /// Clears the table and sets `mapEndOffset` to `offset`, after a full truncation or before a replay from there.
     public mutating func truncateFully(at offset: Offset) {
         entries.removeAll()
         open.removeAll()
@@ -53,13 +51,12 @@ public struct ProducerTable: Sendable {
         mapEndOffset = offset
     }
 
-    /// Enters a batch that is in the log, or is about to be with the offsets it bears. Batches
-    /// come in the order of their offsets; one that lies below `mapEndOffset` is known and
-    /// changes nothing, so a replay may begin at the start of the segment that a snapshot falls
-    /// into.
+    /// Applies a batch that has its final offsets. Batches must be applied in offset order. A batch below
+    /// `mapEndOffset` is ignored, so a replay may start at the beginning of the segment that contains the snapshot
+    /// offset.
     ///
-    /// - Parameter marker: what a control batch says; see `RecordBatchView.endTransactionMarker`.
-    /// - Returns: the transaction that it ended, if it ended one. An aborted one belongs into the
+    /// - Parameter marker: the transaction marker of a control batch. See `RecordBatchView.endTransactionMarker`.
+    /// - Returns: the transaction that the batch completed, if any. An aborted transaction must be added to the
     ///   `.txnindex` before the marker counts as written.
     @discardableResult
     public mutating func apply(
@@ -75,13 +72,13 @@ public struct ProducerTable: Sendable {
         guard !batch.isControl else { return nil }
 
         var begun: OpenTransaction?
-        // In place: a copy of the entry would copy its batches.
+        // Update the entry in place, because copying it would also copy its batches.
         enterAndRemember(batch, begun: &begun)
         if let begun { open.append(begun) }
         return nil
     }
 
-    /// The same for a whole batch, whose marker is read if it is one.
+    /// Applies a complete batch, parsing its transaction marker if it has one.
     @discardableResult
     public mutating func apply(
         _ batch: RecordBatchView
@@ -116,19 +113,19 @@ public struct ProducerTable: Sendable {
 }
 
 extension ProducerTable {
-    /// Producers remembered.
+    /// The number of producers in the table.
     public var count: Int { entries.count }
 
-    /// What is known of a producer.
+    /// Returns the state of a producer, or nil if it is unknown.
     public func entry(_ producerID: ProducerID) -> ProducerEntry? { entries[producerID] }
 
-    /// All producers, by id (`DescribeProducers`). Sorting costs: not for hot paths.
+    /// All producers sorted by id, for `DescribeProducers`. It sorts on every access, so avoid it on hot paths.
     public var sortedEntries: [ProducerEntry] {
         entries.values.sorted { $0.producerID < $1.producerID }
     }
 
-    /// Whether the producer has a transaction open here, so that its coordinator need not be asked.
-    /// With an `epoch`: one that was begun in it.
+    /// Returns true if the producer has an open transaction on this partition, so that no verification with its
+    /// coordinator is needed. If `epoch` is given, it must also match the producer's epoch.
     public func hasOpenTransaction(_ producerID: ProducerID, epoch: Int16? = nil) -> Bool {
         guard let entry = entries[producerID], entry.transactionFirstOffset != nil else {
             return false
@@ -136,8 +133,8 @@ extension ProducerTable {
         return epoch == nil || entry.epoch == epoch
     }
 
-    /// Forgets producers that have been silent for `expiration` and have no transaction open;
-    /// answers how many. `now` is wall-clock time because records carry that.
+    /// Removes producers that have been inactive for `expiration` and have no open transaction, and returns their
+    /// number. `now` is wall-clock time, because it is compared with record timestamps.
     @discardableResult
     public mutating func removeExpired(now: Timestamp) -> Int {
         let expired = entries.values.filter { isExpired($0, now: now) }.map(\.producerID)
@@ -149,8 +146,7 @@ extension ProducerTable {
         guard entry.transactionFirstOffset == nil else { return false }
         let (silence, overflow) = now.rawValue.subtractingReportingOverflow(
             entry.lastTimestamp.rawValue)
-        // A timestamp so far off says nothing about silence; only one in the past can overflow
-        // upwards.
+        // On overflow, the producer is expired only if its timestamp lies in the past.
         return overflow ? now > entry.lastTimestamp : silence >= expiration.inMilliseconds
     }
 }

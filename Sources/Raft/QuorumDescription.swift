@@ -1,28 +1,28 @@
 public import Model
 
-/// What DescribeQuorum (55) tells about the quorum.
+/// The state of the quorum as returned by DescribeQuorum (55).
 public struct QuorumDescription: Equatable, Sendable {
     public struct Replica: Equatable, Sendable {
         public let key: ReplicaKey
-        /// `.none` if it has not fetched in this term.
+        /// The replica's log end offset, or `.none` if it has not fetched in this term.
         public let logEnd: Offset
         public let lastFetch: Timestamp
-        /// When it last held everything that the leader had at that time.
+        /// The last time at which the replica was caught up to the leader's log end offset.
         public let lastCaughtUp: Timestamp
     }
 
     public let leader: BrokerID
     public let term: Term
-    /// `.none` while unknown.
+    /// The high watermark, or `.none` while it is unknown.
     public let highWatermark: Offset
     public let voters: [Replica]
     public let observers: [Replica]
-    /// Of the voters, with their endpoints.
+    /// The voters with their endpoints.
     public let nodes: VoterSet
 }
 
 extension Raft {
-    /// The quorum as its leader sees it; nil on everybody else.
+    /// Returns the leader's view of the quorum, or nil if this replica is not the leader.
     public func description(wallTime: Timestamp) -> QuorumDescription? {
         guard case .leader(let state) = role else { return nil }
         let voters = self.voters

@@ -1,22 +1,22 @@
 public import Model
 
 extension Raft {
-    /// What a node of the quorum is told once. Durations are Kafka's settings of the same name under
-    /// `controller.quorum.`, with the defaults that `docs/differences-from-kafka.md` explains.
+    /// The static configuration of a quorum replica. Durations correspond to Kafka's `controller.quorum.*` settings of
+    /// the same name. `docs/differences-from-kafka.md` explains the defaults.
     public struct Configuration: Equatable, Sendable {
         public var clusterID: String
         public var id: BrokerID
         public var directoryID: DirectoryID
-        /// Whether this node has the role controller: others neither stand nor lead, and need not sync
+        /// Whether this node has the controller role. Other nodes never become candidate or leader, and need not fsync
         /// before they fetch.
         public var isController: Bool
         /// `controller.quorum.voters`; empty for a dynamic quorum.
         public var staticVoters: VoterSet
         /// `controller.quorum.bootstrap.servers`.
         public var bootstrapServers: [QuorumAddress]
-        /// Where others reach this node, for BeginQuorumEpoch; empty for a plain broker.
+        /// This node's endpoints, advertised in BeginQuorumEpoch. Empty for a broker-only node.
         public var endpoints: [VoterSet.Endpoint]
-        /// `controller.quorum.auto.join.enable`: a controller outside the voters adds itself (KIP-1186).
+        /// `controller.quorum.auto.join.enable`: a controller that is not a voter adds itself (KIP-1186).
         public var joinsByItself = false
         /// `controller.listener.names`, in order of preference.
         public var listeners: [String]
@@ -26,12 +26,12 @@ extension Raft {
         public var electionBackoffMax = Duration.milliseconds(1000)
         public var requestTimeout = Duration.milliseconds(2000)
         public var retryBackoff = Duration.milliseconds(20)
-        /// How long a leader may park a Fetch of ours.
+        /// The maximum time for which the leader may delay the response to this replica's Fetch.
         public var fetchMaxWait = Duration.milliseconds(500)
-        /// At most so long after it lost its connection to the leader without hearing from it on a new one,
-        /// a follower stands.
+        /// The maximum time that a follower waits after losing its connection to the leader. If the leader has not
+        /// responded on a new connection by then, the follower starts an election.
         public var connectionGrace = Duration.milliseconds(300)
-        /// Most bytes of one Fetch or FetchSnapshot.
+        /// The maximum number of bytes returned by one Fetch or FetchSnapshot.
         public var fetchBytesMax = 8 << 20
 
         public init(
@@ -50,29 +50,30 @@ extension Raft {
         }
     }
 
-    /// Limits that no setting moves.
+    /// Limits that are not configurable.
     enum Limit {
-        /// No request may bring a replica beyond this term: one message must not use up the numbers.
+        /// The highest term to which a request may make a replica jump. This prevents a single message from exhausting
+        /// the range of terms.
         static let term = Term(Int32.max - 1_000_000)
-        /// Beyond it terms rise by elections. A request may be so many of them ahead; who missed more hears of the
-        /// leader by asking.
+        /// How far a request's term may be ahead of the local term once it exceeds `term`. A replica that has missed
+        /// more elections discovers the leader by fetching.
         static let electionsMissed: Int32 = 1_000
-        /// Nobody stands for a later term, so that counting on never overflows.
+        /// The last term for which an election may start, so that incrementing the term never overflows.
         static let lastTerm = Term(Int32.max - 1)
-        /// Fetches that wait at a leader; further ones are answered at once.
+        /// The maximum number of delayed fetches on a leader. Further fetches get an immediate response.
         static let parkedFetches = 4096
-        /// Longest a Fetch waits, whatever it asks.
+        /// The maximum delay of a Fetch, regardless of the requested wait.
         static let parkedWait = Duration.seconds(10)
-        /// Observers a leader keeps account of.
+        /// The maximum number of observers that a leader tracks.
         static let observers = 4096
-        /// An observer is forgotten so long after its last Fetch.
+        /// The time after its last Fetch at which the leader stops tracking an observer.
         static let observerSilence = Duration.seconds(300)
-        /// A newcomer counts as caught up if it fetched so lately (KIP-853).
+        /// A new voter counts as caught up only if it has fetched within this time (KIP-853).
         static let caughtUpAge = Duration.seconds(3600)
-        /// Addresses of one voter, and bytes of a name in one.
+        /// The maximum number of endpoints per voter and, below, the maximum bytes in a host or listener name.
         static let endpoints = 64
         static let nameBytes = 255
-        /// Levels of `kraft.version` that this mind works at.
+        /// The levels of `kraft.version` that this implementation supports.
         static let kraftVersions: ClosedRange<Int16> = 0...1
     }
 }

@@ -51,7 +51,7 @@ extension Raft {
         voted: ReplicaKey?, leader: BrokerID?, for candidate: ReplicaKey
     ) -> Bool {
         guard let voted else { return leader == nil }
-        // Static quorums store no directory with the vote.
+        // A static quorum persists the vote without a directory id.
         return voted.id == candidate.id
             && (voted.directoryID == .unassigned || voted.directoryID == candidate.directoryID)
     }
@@ -85,7 +85,7 @@ extension Raft {
         case .prospective(var state):
             guard vote.isPreVote else { return }
             if answer.error == .unsupportedVersion {
-                // The peer is older than pre-votes: ask as its like did.
+                // The peer does not support pre-vote, so fall back to a standard election.
                 return becomeCandidate(now: now, &effects)
             }
             guard answer.error == .none else { return }
@@ -100,7 +100,7 @@ extension Raft {
             guard !vote.isPreVote, answer.error == .none else { return }
             state.ballots.count(voter, isGranted: answer.isGranted)
             role = .candidate(state)
-            // One that goes does not begin to lead.
+            // A candidate that is shutting down must not become leader.
             if state.ballots.isWon(in: voters), canStand {
                 becomeLeader(grantedBy: state.ballots.granted, now: now, &effects)
             }
@@ -108,7 +108,7 @@ extension Raft {
         }
     }
 
-    /// A pre-vote was lost or came to nothing in time.
+    /// Handles a pre-vote that was rejected or timed out.
     mutating func losePreVote(now: Instant, _ effects: inout [Effect]) {
         guard case .prospective(let state) = role else {
             preconditionFailure("only a prospective loses a pre-vote")
@@ -123,7 +123,7 @@ extension Raft {
         }
     }
 
-    /// Asks those who have not answered yet.
+    /// Sends Vote requests to the voters that have not responded yet.
     mutating func sendVotes(now: Instant, _ effects: inout [Effect]) {
         let ballots: Ballots
         let isPreVote: Bool

@@ -1,7 +1,7 @@
 import Bytes
 public import Model
 
-/// The follower's side of replication: what a Fetch or FetchSnapshot brought.
+/// The follower's side of replication: handling of Fetch and FetchSnapshot responses.
 extension Raft {
     mutating func fetchAnswered(
         _ answer: Response.FetchResponse, to fetch: Request.FetchRequest, from peer: Peer,
@@ -32,7 +32,8 @@ extension Raft {
         }
     }
 
-    /// It says itself that it leads no more: it was restarted, or is going.
+    /// Handles a response in which the leader reports that it no longer leads, because it restarted or is shutting
+    /// down.
     private mutating func leaderDenied(now: Instant) {
         leaderSteppedDown(now: now)
         doubtLeader(now: now)
@@ -48,10 +49,10 @@ extension Raft {
         }
     }
 
-    /// What the leader has committed is committed here as far as it is here.
+    /// Advances the local high watermark to the leader's, capped at the local log end offset.
     mutating func followHighWatermark(_ told: Offset, _ effects: inout [Effect]) {
-        // Once something of its own term is committed, a leader's high watermark covers all that ever was (Raft
-        // §5.4.2).
+        // Once a leader has committed a record of its own term, its high watermark covers every record ever committed
+        // (Raft §5.4.2). A replica that reaches it has recovered any data that it lost.
         if hasForgotten, told <= log.end, let epoch = log.newestEpoch,
             epoch.epoch.rawValue == term.rawValue, told > epoch.offset
         {
@@ -64,7 +65,7 @@ extension Raft {
         effects.append(.highWatermarkAdvanced(to: reached))
     }
 
-    /// What the driver was to append is damaged or does not fit; nothing of it was written.
+    /// Reports that the fetched batches were corrupt or could not be appended. The driver wrote none of them.
     public mutating func fetchedRecordsRefused(now: Instant, _ effects: inout [Effect]) {
         defer { assertInvariants() }
         guard case .follower(let state) = role else { return }
@@ -73,7 +74,7 @@ extension Raft {
         settle(now: now, &effects)
     }
 
-    /// Below this nothing may be cut: it is committed, or only in a snapshot.
+    /// The lowest offset to which the log may be truncated. Records below it are committed or exist only in a snapshot.
     private var committedFloor: Offset {
         max(highWatermark ?? .zero, max(log.start, log.latestSnapshot?.id.offset ?? .zero))
     }
@@ -83,7 +84,7 @@ extension Raft {
     ) {
         let target = log.truncationPoint(end)
         guard target >= committedFloor, target < log.end else {
-            // A leader that lacks what is committed, or does not see that the logs agree, is broken.
+            // The leader is faulty: it either lacks committed records or reports a divergence where the logs match.
             effects.append(
                 .report(
                     .truncationBelowHighWatermark(to: target, highWatermark: committedFloor)))
@@ -152,8 +153,8 @@ extension Raft {
         effects.append(.abandonSnapshot(download.id))
     }
 
-    /// The driver replaced the log by the snapshot that was received: start, end and high watermark are its
-    /// end.
+    /// Reports that the driver replaced the log with the downloaded snapshot. The log start offset, log end offset and
+    /// high watermark all move to the snapshot's end offset.
     public mutating func snapshotInstalled(
         _ snapshot: LogShape.Snapshot, membership: SnapshotMembership, now: Instant,
         _ effects: inout [Effect]
@@ -169,7 +170,7 @@ extension Raft {
         settle(now: now, &effects)
     }
 
-    /// What was received is damaged, or there was no room for it; the file is gone again.
+    /// Reports that the downloaded snapshot was corrupt or did not fit on disk. The driver has deleted the file.
     public mutating func snapshotRefused(now: Instant, _ effects: inout [Effect]) {
         defer { assertInvariants() }
         guard case .follower(let state) = role else { return }

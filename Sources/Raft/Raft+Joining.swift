@@ -1,16 +1,16 @@
 import Model
 
-/// The follower's side of KIP-853 and 1186: a voter tells a leader where it is and what it supports, and a
-/// controller that may join by itself asks to.
+/// The follower's side of KIP-853 and KIP-1186. A voter reports its endpoints and supported versions to the leader, and
+/// a controller with auto-join enabled asks to be added as a voter.
 ///
-/// At most one such request goes out in each fetch timeout, in place of a Fetch: a refusal, or no answer, is
-/// not worth more.
+/// The follower sends at most one such request per fetch timeout, in place of a Fetch. A rejected or lost request is
+/// retried at the same rate.
 extension Raft {
-    /// True if a request went out.
+    /// Sends an UpdateRaftVoter, AddRaftVoter or RemoveRaftVoter request if one is due. Returns true if it sent one.
     mutating func sendVoterRequest(
         to follower: Follower, now: Instant, _ effects: inout [Effect]
     ) -> Bool {
-        // A leader that is in doubt, or has not answered yet, is asked for records first.
+        // Fetch takes priority if the leader is suspected to have failed or has not responded yet.
         guard follower.voterRequestDue <= now, follower.hasFetched, !follower.isSuspicious,
             follower.download == nil, let request = voterRequest(to: follower)
         else { return false }
@@ -31,7 +31,7 @@ extension Raft {
         }
         guard configuration.joinsByItself, !isStatic, log.isDurable else { return nil }
         if let former = voters[configuration.id] {
-            // Its disk was wiped or exchanged: that replica is gone for good, and must not count any longer.
+            // This node's disk was wiped or replaced. Remove the old replica, which will never return, from the voters.
             return .removeVoter(.init(voter: former.key))
         }
         return .addVoter(
@@ -40,13 +40,14 @@ extension Raft {
                 timeout: requestTimeout, waitsForCommit: false))
     }
 
-    /// The leader answered UpdateRaftVoter.
+    /// Handles the leader's response to UpdateRaftVoter.
     mutating func announced(_ answer: Response.ChangeResponse, in told: Term, now: Instant) {
         guard case .follower = role, told == term, answer.error == .none else { return }
         changeFollower { $0.isAnnounced = true }
     }
 
-    /// A request about voters got no answer. Only a newcomer's silence changes anything: others ask again.
+    /// Handles a request that failed or timed out. A failed ApiVersions request to a new voter aborts the voter change.
+    /// Other requests are retried later.
     mutating func voterRequestFailed(
         _ request: Request, to peer: Peer, now: Instant, _ effects: inout [Effect]
     ) {

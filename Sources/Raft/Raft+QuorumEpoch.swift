@@ -1,6 +1,6 @@
 public import Model
 
-/// The beginning and the end of a leadership, as the leader tells the voters.
+/// BeginQuorumEpoch and EndQuorumEpoch, with which a leader notifies the voters of its election and its resignation.
 extension Raft {
     mutating func epochBegan(
         _ begin: Request.BeginEpochRequest, token: RequestToken, now: Instant,
@@ -15,10 +15,10 @@ extension Raft {
         if case .prospective(let state) = role, state.leader == begin.leader,
             let address = state.leaderAddress
         {
-            // No hearsay: the leader itself is there again.
+            // The request comes from the leader itself, which proves that it is alive again.
             becomeFollower(of: begin.leader, at: address, in: term, now: now, &effects)
         }
-        // The leader is believed even where it took this replica for another.
+        // The leader is accepted even if the request's voter key does not match this replica.
         let error = isMeantForUs(begin.voter) ? ErrorCode.none : .invalidVoterKey
         effects.append(
             .reply(token, .beginEpoch(Response.EpochResponse(error: error, standing: standing))))
@@ -39,7 +39,7 @@ extension Raft {
             let delay = delayAsSuccessor(in: end.successors)
             changeFollower { follower in
                 follower.fetchDeadline = min(follower.fetchDeadline, now + delay)
-                // It has said itself that it leads no more, so nobody need be protected from a vote.
+                // The leader has resigned, so there is no longer a reason to reject pre-votes.
                 follower.hasFetched = false
             }
         }
@@ -47,7 +47,7 @@ extension Raft {
             .reply(token, .endEpoch(Response.EpochResponse(standing: standing))))
     }
 
-    /// The leader of this term has said itself that it leads no more.
+    /// Records that the leader of this term has reported that it no longer leads.
     mutating func leaderSteppedDown(now: Instant) {
         if lastLeader?.steppedDownAt == nil { lastLeader?.steppedDownAt = now }
     }
@@ -64,7 +64,8 @@ extension Raft {
         return leader == sender ? nil : .invalidRequest
     }
 
-    /// The best successor stands at once, the others each twice as late as the one before.
+    /// Returns the election delay after a resignation. The preferred successor starts immediately, and each later one
+    /// waits twice as long as the one before it.
     func delayAsSuccessor(in successors: [ReplicaKey]) -> Duration {
         let longest = configuration.electionBackoffMax
         guard let place = successors.firstIndex(where: { $0.id == configuration.id }) else {
@@ -77,7 +78,8 @@ extension Raft {
     mutating func beginAnswered(
         _ answer: Response.EpochResponse, to begin: Request.BeginEpochRequest, from peer: Peer
     ) {
-        // Another replica under that voter's id knows of the leader now, and will know no better at once.
+        // INVALID_VOTER_KEY counts as an acknowledgement: a different replica with that id has learned of the leader,
+        // and an immediate retry would get the same error.
         guard answer.error == .none || answer.error == .invalidVoterKey, begin.term == term,
             isLeader
         else { return }
@@ -116,7 +118,8 @@ extension Raft {
 
     // MARK: Stepping down
 
-    /// Steps down if this replica leads: the application asks, as when it could not apply what was committed.
+    /// Resigns if this replica is the leader. The application calls this when, for example, it cannot apply committed
+    /// records.
     public mutating func resign(now: Instant, _ effects: inout [Effect]) {
         defer { assertInvariants() }
         guard isLeader else { return }
@@ -124,8 +127,8 @@ extension Raft {
         settle(now: now, &effects)
     }
 
-    /// Stands for nothing any more, and hands over if this replica leads. `hasHandedOver` tells when the
-    /// others know.
+    /// Starts a graceful shutdown. The replica starts no further elections, and resigns if it is the leader.
+    /// `hasHandedOver` becomes true once the other voters have acknowledged the resignation.
     public mutating func shutDown(now: Instant, _ effects: inout [Effect]) {
         defer { assertInvariants() }
         isShuttingDown = true

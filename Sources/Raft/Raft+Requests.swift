@@ -1,13 +1,13 @@
 public import Model
 
-/// The way in of what others send: common checks, then each kind its own file.
+/// The entry points for requests and responses. They run the common checks and then dispatch by API.
 extension Raft {
-    /// A request arrived.
+    /// Handles an inbound request.
     ///
     /// - Parameters:
-    ///   - token: comes back with the answer; not used by another request that still waits.
-    ///   - clusterID: as the sender says, if it does.
-    ///   - wallTime: for what DescribeQuorum tells.
+    ///   - token: Returned with the response. It must differ from the tokens of all pending requests.
+    ///   - clusterID: The cluster id in the request, if present.
+    ///   - wallTime: The wall-clock time, used for the timestamps in DescribeQuorum.
     public mutating func requestReceived(
         _ request: Request, token: RequestToken, clusterID: String?, now: Instant,
         wallTime: Timestamp, _ effects: inout [Effect]
@@ -41,13 +41,13 @@ extension Raft {
         settle(now: now, &effects)
     }
 
-    /// Whether an election can have brought the sender to that term.
+    /// Returns whether the sender's term is low enough to be the result of real elections.
     private func isPossible(_ term: Term) -> Bool {
         let ahead = min(self.term.rawValue, Limit.lastTerm.rawValue - Limit.electionsMissed)
         return term <= max(Limit.term, Term(ahead + Limit.electionsMissed))
     }
 
-    /// An answer with nothing in it but the error and where this replica stands.
+    /// Builds an error response that carries only the error code and the current term and leader.
     func refusal(of request: Request, _ error: ErrorCode) -> Response {
         switch request {
         case .vote: .vote(Response.VoteResponse(error: error, standing: standing))
@@ -66,14 +66,14 @@ extension Raft {
         Response.FetchResponse(error: error, standing: standing)
     }
 
-    /// What is wrong with a request that only voters send, if anything is.
+    /// Validates a request that only voters send. Returns the error, or nil if the request is valid.
     func errorOfVoterRequest(term: Term, sender: BrokerID) -> ErrorCode? {
         if term < self.term { return .fencedLeaderEpoch }
         if sender.rawValue < 0 || sender == configuration.id { return .invalidRequest }
         return nil
     }
 
-    /// What is wrong with a request that only a leader answers, if anything is.
+    /// Validates a request that only the leader serves. Returns the error, or nil if the request is valid.
     func errorOfLeaderRequest(term: Term, sender: BrokerID) -> ErrorCode? {
         if term < self.term { return .fencedLeaderEpoch }
         if term > self.term { return .unknownLeaderEpoch }
@@ -83,16 +83,16 @@ extension Raft {
         return nil
     }
 
-    /// Whether a request names this replica as the one it is meant for, or names nobody.
+    /// Returns whether the request's voter key is absent or matches this replica.
     func isMeantForUs(_ voter: ReplicaKey?) -> Bool {
         guard let voter else { return true }
         guard voter.id == configuration.id else { return false }
         return voter.directoryID == .unassigned || voter.directoryID == configuration.directoryID
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
-    /// An answer arrived. Answers to requests that are waited for no more are passed over.
+    /// Handles an inbound response. A response to a request that is no longer in flight is ignored.
     public mutating func responseReceived(
         _ response: Response, to id: RequestID, now: Instant, _ effects: inout [Effect]
     ) {
@@ -118,14 +118,14 @@ extension Raft {
             featuresAnswered(answer, from: peer, now: now, &effects)
         case (.updateVoter(let update), .change(let answer)):
             announced(answer, in: update.term, now: now)
-        case (.addVoter, .change), (.removeVoter, .change): break  // asked again when it is due
+        case (.addVoter, .change), (.removeVoter, .change): break  // retried when next due
         default: links.rest(peer, until: now + configuration.retryBackoff)
         }
         settle(now: now, &effects)
     }
 
-    /// A request did not reach its peer, or its answer could not be had: refused, reset, unresolvable,
-    /// unreadable.
+    /// Handles a transport failure: the connection was refused or reset, the host could not be resolved, or the
+    /// response could not be decoded.
     public mutating func requestFailed(
         _ id: RequestID, now: Instant, _ effects: inout [Effect]
     ) {
@@ -136,8 +136,8 @@ extension Raft {
         settle(now: now, &effects)
     }
 
-    /// A standing connection to `peer` broke. If that is the leader, the kernel may know of its death before
-    /// any timer does.
+    /// Handles the loss of an established connection to `peer`. If the peer is the leader, this can reveal its failure
+    /// before any timeout does.
     public mutating func connectionLost(
         to peer: Peer, now: Instant, _ effects: inout [Effect]
     ) {
@@ -148,8 +148,9 @@ extension Raft {
         settle(now: now, &effects)
     }
 
-    /// Shortens the fetch timer: unless the leader answers a Fetch before, this voter stands. Drawn from the
-    /// upper half of the grace, or all followers would stand at the same moment and split the vote.
+    /// Shortens the fetch timeout, so that this voter starts an election soon unless the leader responds to a Fetch.
+    /// The timeout is drawn from the upper half of `connectionGrace`. Without this jitter, all followers would start
+    /// together and split the vote.
     mutating func doubtLeader(now: Instant) {
         let patience = random.jittered(configuration.connectionGrace / 2)
         changeFollower { follower in
@@ -159,7 +160,7 @@ extension Raft {
         }
     }
 
-    /// Takes over what a peer says about term and leader (KIP-595, KIP-853).
+    /// Updates the local term and leader from those reported by a peer (KIP-595, KIP-853).
     mutating func learn(
         _ standing: Response.Standing, now: Instant, _ effects: inout [Effect]
     ) {
@@ -193,7 +194,8 @@ extension Raft {
             if claimed != configuration.id, let address {
                 becomeFollower(of: claimed, at: address, in: term, now: now, &effects)
             } else if state.leader == nil {
-                // Whoever leads, this replica must not vote for another in this term.
+                // The term has a leader, so this replica must not grant a vote in it, even if the leader is
+                // unreachable.
                 state.leader = claimed
                 role = .unattached(state)
                 persist(&effects)
@@ -203,7 +205,7 @@ extension Raft {
             guard claimed != configuration.id, let address else { return }
             becomeFollower(of: claimed, at: address, in: term, now: now, &effects)
         case .prospective(let state):
-            // One that left this leader does not go back for hearsay.
+            // A replica that timed out on this leader does not follow it again on a third party's report.
             guard state.leader == nil, claimed != configuration.id, let address else { return }
             becomeFollower(of: claimed, at: address, in: term, now: now, &effects)
         case .follower:

@@ -1,6 +1,6 @@
 import Model
 
-/// What goes out. After every event each role sends whatever its peers are ready for.
+/// Outbound requests. After every event, the current role sends the requests that are due to peers that are ready.
 extension Raft {
     mutating func sendWhatIsDue(now: Instant, _ effects: inout [Effect]) {
         switch role {
@@ -29,8 +29,8 @@ extension Raft {
         effects.append(.send(id, to: peer, at: address, request))
     }
 
-    /// A Fetch on a dead connection must not outlive the leader's patience, or a follower that can be reached
-    /// again stays silent until the leader gives up.
+    /// Returns the request timeout. A Fetch on a dead connection must time out before the leader's check-quorum timer
+    /// expires. Otherwise a follower that is reachable again would send nothing until the leader resigns.
     func timeout(of request: Request) -> Duration {
         switch request {
         case .fetch, .fetchSnapshot, .updateVoter:
@@ -55,8 +55,8 @@ extension Raft {
         send(request, to: peer, at: address, now: now, &effects)
     }
 
-    /// Whether a Fetch may name the log's end: it promises that all below is on disk, at replicas that count
-    /// or may come to count for commit.
+    /// Whether this replica may send a Fetch. The fetch offset acknowledges all records below it as durable, so a
+    /// controller, which counts or may later count towards a commit, must fsync first.
     private var mayFetch: Bool { log.isDurable || !configuration.isController }
 
     private mutating func sendFetch(
@@ -82,10 +82,11 @@ extension Raft {
             maxBytes: configuration.fetchBytesMax)
     }
 
-    /// Asks somebody, drawn by chance, who leads: any node answers a Fetch with what it knows.
+    /// Sends a Fetch to a random voter or bootstrap server to discover the leader. Every Fetch response names the
+    /// leader known to its sender.
     ///
-    /// An election is noticed at once. A quorum that is lost for longer than it should take is not kept busy by all who
-    /// miss it: they wait a sixteenth of the time for which they have asked.
+    /// Retries are frequent at first, so that an election is noticed quickly. After a fetch timeout, the backoff grows
+    /// to a sixteenth of the time spent searching, so that a quorum without a leader is not flooded with requests.
     private mutating func discoverLeader(now: Instant, _ effects: inout [Effect]) {
         guard discoveryNotBefore <= now, mayFetch, !isShuttingDown else { return }
         var choices: [(peer: Peer, address: QuorumAddress)] = []

@@ -42,7 +42,8 @@ extension Raft {
             outcome: outcome)
     }
 
-    /// A leader's high watermark speaks for its term only once something of the term is committed.
+    /// The high watermark to report to followers. It is unknown until the leader has committed a record of its own
+    /// term.
     private var toldHighWatermark: Offset {
         hasCommittedInTerm ? highWatermark ?? Offset.none : .none
     }
@@ -84,7 +85,7 @@ extension Raft {
             .replyWithRecords(token, answer, fetch.offset..<log.end, maxBytes: maxBytes))
     }
 
-    /// After an append or a move of the high watermark.
+    /// Completes the delayed fetches that have new data after an append or a high watermark advance.
     private mutating func answerParked(_ effects: inout [Effect]) {
         guard case .leader(let state) = role, !state.parked.isEmpty else { return }
         let parked = state.parked
@@ -106,15 +107,16 @@ extension Raft {
         changeLeader { $0.parked.removeAll { $0.deadline <= now } }
     }
 
-    // MARK: Who fetches, and how far
+    // MARK: Follower progress
 
-    /// Restarts the check-quorum timer when a majority has been heard from, and forgets what an exchanged disk held.
+    /// Records contact from a voter, and restarts the check-quorum timer once a majority has fetched. Also discards the
+    /// progress recorded for the voter's previous directory if its disk was replaced.
     private mutating func heard(from replica: ReplicaKey, now: Instant) {
         guard let voter = voters[replica.id], voter.matches(replica) else { return }
         let needed = voters.majority - (isVoter ? 1 : 0)
         let voters = self.voters
         let hasQuorum = changeLeader { leader in
-            // A static voter is known by its id alone: what it had on another disk is no promise of this one.
+            // A static voter is identified by its id alone. Progress on its old disk must not count for the new one.
             leader.replicas.removeAll { voter.matches($0.key) && $0.key != replica }
             leader.untold.removeAll { $0 == replica.id }
             if !leader.recentFetchers.contains(replica.id) {
@@ -137,7 +139,7 @@ extension Raft {
         }
     }
 
-    /// Records the promise in a Fetch. Consumers promise nothing.
+    /// Records a replica's fetch offset as its replication progress. Consumer fetches are ignored.
     private mutating func note(
         _ fetch: Request.FetchRequest, now: Instant, wallTime: Timestamp
     ) {
@@ -152,8 +154,9 @@ extension Raft {
         }
     }
 
-    /// The largest offset that a majority holds on disk, this replica counted up to its durable end, but only
-    /// if that commits something of this term (Raft §5.4.2).
+    /// Advances the high watermark to the largest offset that is durable on a majority of voters. The leader counts
+    /// only up to its own durable end. The high watermark moves only if that commits a record of this term (Raft
+    /// §5.4.2).
     mutating func raiseHighWatermark(_ effects: inout [Effect]) {
         guard case .leader(let state) = role, !voters.voters.isEmpty else { return }
         var ends = voters.voters.map { voter in
@@ -170,9 +173,9 @@ extension Raft {
         answerParked(&effects)
     }
 
-    // MARK: The own log
+    // MARK: The local log
 
-    /// The driver wrote batches: as leader its own, as follower what a Fetch brought.
+    /// Reports that the driver appended batches: new records on a leader, or fetched records on a follower.
     public mutating func appended(
         _ run: AppendedRun, now: Instant, _ effects: inout [Effect]
     ) {
@@ -194,7 +197,7 @@ extension Raft {
         settle(now: now, &effects)
     }
 
-    /// A sync ended that began with this mark.
+    /// Reports that the fsync that started with `mark` has completed.
     public mutating func synced(
         _ mark: SyncMark, now: Instant, _ effects: inout [Effect]
     ) {
@@ -231,7 +234,7 @@ extension Raft {
         effects.append(.replyWithSnapshot(token, answer, fetch.position..<end))
     }
 
-    /// The driver finished a snapshot of what is committed here.
+    /// Reports that the driver finished writing a snapshot of committed records.
     public mutating func snapshotCreated(_ snapshot: LogShape.Snapshot) {
         defer { assertInvariants() }
         precondition(
@@ -240,7 +243,8 @@ extension Raft {
         log.addSnapshot(snapshot)
     }
 
-    /// The driver deleted old snapshots and the log below `start`; `oldest` is the oldest snapshot left.
+    /// Reports that the driver deleted old snapshots and the log below `start`. `oldest` is the oldest remaining
+    /// snapshot.
     public mutating func logStartAdvanced(to start: Offset, oldest: OffsetAndEpoch) {
         defer { assertInvariants() }
         log.advanceStart(to: start, oldest: oldest)
@@ -252,7 +256,7 @@ extension Leader {
         replicas.first { voter.matches($0.key) }
     }
 
-    /// Where `key` is kept account of; made if need be. Nil if there are too many already.
+    /// Returns the index of `key` in `replicas`, inserting an entry if needed. Returns nil if the list is full.
     fileprivate mutating func index(of key: ReplicaKey) -> Int? {
         if let at = replicas.firstIndex(where: { $0.key == key }) { return at }
         guard replicas.count < Raft.Limit.observers else { return nil }

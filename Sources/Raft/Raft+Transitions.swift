@@ -1,9 +1,9 @@
 import Model
 
-/// Changes of role. Each goes through `enter`, which checks the table in `Role`, writes what must be durable
-/// and tells who leads.
+/// Role transitions, as in Kafka's `QuorumState`. Each goes through `enter`, which checks the transition against the
+/// table in `Role`, persists the election state and reports any leader change.
 extension Raft {
-    /// The role in which a replica wakes up.
+    /// Returns the role in which a replica starts, given its persisted election state.
     static func restored(
         _ stored: ElectionState, configuration: Configuration, log: LogShape,
         electionDeadline: Instant, now: Instant
@@ -12,7 +12,7 @@ extension Raft {
         let lastTerm = Term(log.lastEpoch.rawValue)
         let own = ReplicaKey(configuration.id, configuration.directoryID)
         if stored.leader == configuration.id {
-            // It may have lost the tail of its log, so it neither votes again in this term nor writes.
+            // A restarted leader may have lost the tail of its log, so it neither votes nor appends in this term again.
             return .resigned(
                 Resigned(successors: [], unacknowledged: [], electionDeadline: electionDeadline))
         }
@@ -36,13 +36,13 @@ extension Raft {
                 leader: stored.leader, voted: stored.voted, electionDeadline: electionDeadline))
     }
 
-    /// A timer of its own for each state, so that split votes do not repeat.
+    /// Returns a randomized election deadline. Each state draws a new one, so that split votes do not repeat.
     mutating func drawElectionDeadline(now: Instant) -> Instant {
         let timeout = electionTimeout
         return now + random.jittered(timeout)
     }
 
-    /// Takes the new role. `newTerm` is the term it is taken in.
+    /// Transitions to the role `next` in `newTerm`.
     mutating func enter(_ next: Role, in newTerm: Term, _ effects: inout [Effect]) {
         precondition(newTerm >= term, "the term never falls")
         precondition(
@@ -62,7 +62,7 @@ extension Raft {
         announce(&effects)
     }
 
-    /// Writes term, vote and leader if they are others than on disk.
+    /// Emits a `persist` effect if the term, vote or leader differs from the persisted state.
     mutating func persist(_ effects: inout [Effect]) {
         let state = electionState
         guard state != persisted else { return }
@@ -70,8 +70,8 @@ extension Raft {
             precondition(voted.id == now.id, "one vote for each term")
         }
         persisted = state
-        // If nothing left since the last write was asked for, one write serves both: a vote in a new term costs
-        // one sync, not two.
+        // If no effect since the previous `persist` depends on it, merge the two writes. A vote in a new term then
+        // costs one fsync instead of two.
         for index in effects.indices.reversed() {
             switch effects[index] {
             case .persist:
@@ -86,7 +86,7 @@ extension Raft {
         effects.append(.persist(state))
     }
 
-    /// What a role owes to others when it ends.
+    /// Cleans up the previous role: fails a leader's pending requests, or abandons a follower's snapshot download.
     private mutating func leave(_ before: Role, _ effects: inout [Effect]) {
         switch before {
         case .leader(let leader):
@@ -104,10 +104,10 @@ extension Raft {
     }
 
     mutating func announce(_ effects: inout [Effect]) {
-        // A resigned leader still answers with its own id, but nobody should count on it.
+        // A resigned leader still names itself in responses, but the application must not treat it as the leader.
         let isResigned = role.name == .resigned
         let now = LeaderAndTerm(leader: isResigned ? nil : leader, term: term)
-        // Who restarts knows a leader by name before it learns where that is.
+        // A restarted replica may know the leader's id before its address. Report again once the address is known.
         let isFound = isToldUnreachable && leaderAddress != nil
         guard now != told || isFound else { return }
         told = now
@@ -116,7 +116,7 @@ extension Raft {
         effects.append(.leadershipChanged(now))
     }
 
-    // MARK: The rows
+    // MARK: Transitions
 
     mutating func becomeUnattached(
         in newTerm: Term, leader: BrokerID? = nil, voted: ReplicaKey? = nil, now: Instant,
@@ -153,7 +153,7 @@ extension Raft {
 
     mutating func becomeCandidate(now: Instant, _ effects: inout [Effect]) {
         precondition(canStand, "only voters stand")
-        // Only somebody who means harm can have brought it there.
+        // Only a malicious peer can have driven the term this high.
         guard term < Limit.lastTerm else { return }
         let candidate = Candidate(
             ballots: Ballots(own: key), electionDeadline: drawElectionDeadline(now: now))
@@ -201,7 +201,8 @@ extension Raft {
         lastLeader?.steppedDownAt = now
     }
 
-    /// When the last leader stepped down, if it was not lost: it said so, or it voted for its successor.
+    /// Returns when the previous leader stepped down, or nil if it may have failed. A leader is known to have stepped
+    /// down if it reported so or voted for its successor.
     private func stepDown(whenElectedBy voters: [ReplicaKey], at now: Instant) -> Instant? {
         guard let lastLeader else { return nil }
         if let known = lastLeader.steppedDownAt { return known }
@@ -214,7 +215,7 @@ extension Raft {
     var checkQuorumTimeout: Duration { fetchTimeout * 3 / 2 }
     var beginInterval: Duration { configuration.fetchTimeout / 2 }
 
-    /// The end of every event: what is due by time, then what can be sent.
+    /// Runs at the end of every event: fires expired timers, proposes a pending voter change and sends due requests.
     mutating func settle(now: Instant, _ effects: inout [Effect]) {
         runTimers(now: now, &effects)
         countNewTerm(now: now)
@@ -229,7 +230,7 @@ extension Raft {
             becomeProspective(now: now, &effects)
         case .follower(let state):
             guard canStand, state.fetchDeadline <= now else { return }
-            // Bytes on their way to the log belong to this leader's history: let them land first.
+            // A pending append or snapshot installation belongs to this leader's term. Let it finish first.
             guard !state.isAppending, state.download?.isComplete != true else { return }
             becomeProspective(now: now, &effects)
         case .prospective(let state):
@@ -270,7 +271,7 @@ extension Raft {
         }
     }
 
-    /// A quorum of one needs no timer: it elects itself at once.
+    /// Elects the only voter of a quorum immediately, without waiting for a timeout.
     mutating func settleAlone(now: Instant, _ effects: inout [Effect]) {
         switch role {
         case .unattached, .follower: becomeProspective(now: now, &effects)
@@ -282,11 +283,11 @@ extension Raft {
         }
     }
 
-    // MARK: In place
+    // MARK: In-place mutation
 
     mutating func changeLeader<R>(_ body: (inout Leader) -> R) -> R {
         guard case .leader(var leader) = role else { preconditionFailure("only a leader's state") }
-        role = .unattached(Unattached(electionDeadline: .zero))  // so that nothing is copied
+        role = .unattached(Unattached(electionDeadline: .zero))  // avoids copy-on-write
         defer { role = .leader(leader) }
         return body(&leader)
     }

@@ -1,6 +1,6 @@
 import Model
 
-/// Why a change of the voters is refused, in the order in which Kafka looks.
+/// Validation of voter set changes. The checks run in the same order as Kafka's.
 extension Raft {
     func changeRefusal(_ error: ErrorCode, _ message: String? = nil) -> Response.ChangeResponse {
         Response.ChangeResponse(error: error, message: message, standing: standing)
@@ -51,13 +51,13 @@ extension Raft {
         return nil
     }
 
-    /// The address on the listener that the quorum talks on.
+    /// Returns the address on the first controller listener, which the quorum uses.
     func defaultAddress(in endpoints: [VoterSet.Endpoint]) -> QuorumAddress? {
         guard let listener = configuration.listeners.first else { return endpoints.first?.address }
         return endpoints.first { $0.listener == listener }?.address
     }
 
-    /// Nothing of this term is committed yet, so an earlier leader's change may still come to light.
+    /// Rejects a change until a record of this term is committed, because an earlier leader's change may still surface.
     func refusalOfEarliness() -> Response.ChangeResponse? {
         guard hasCommittedInTerm else {
             return changeRefusal(.requestTimedOut, "The leader has not committed anything yet")
@@ -75,7 +75,8 @@ extension Raft {
         return refusalOfConcurrency()
     }
 
-    /// Adjacent sets differ by one voter, so that their majorities meet; two changes at once would not.
+    /// Rejects a change while another is pending. Consecutive voter sets must differ by one voter so that their
+    /// majorities overlap, and concurrent changes would break that.
     func refusalOfConcurrency() -> Response.ChangeResponse? {
         guard case .leader(let state) = role, state.change == nil else {
             return changeRefusal(

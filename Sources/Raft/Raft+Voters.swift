@@ -1,10 +1,10 @@
 public import Model
 
-/// The leader's side of a change of who votes (KIP-853): one voter at a time, so that the majorities before
-/// and after always share a member (Raft §6, and Ongaro's dissertation §4.1).
+/// The leader's side of voter set changes (KIP-853). Each change adds or removes one voter, so that the old and new
+/// majorities always overlap (Raft §6, and Ongaro's dissertation §4.1).
 ///
-/// A change begins only when something of this term is committed, and no set written before is still in doubt:
-/// without the first, two leaders could each have written a set that the other does not know of.
+/// A change starts only after a record of this term and the previous voter set are both committed. Without the first
+/// condition, two leaders could each append a voter set that the other has not seen.
 extension Raft {
     mutating func additionRequested(
         _ add: Request.AddVoterRequest, token: RequestToken, now: Instant,
@@ -73,7 +73,7 @@ extension Raft {
         effects.append(.reply(token, .change(.init(standing: standing))))
     }
 
-    /// What the newcomer supports is known: the last questions before the set is written.
+    /// Handles the new voter's ApiVersions response, and proposes the new voter set if the remaining checks pass.
     mutating func featuresAnswered(
         _ answer: Response.FeaturesResponse, from peer: Peer, now: Instant,
         _ effects: inout [Effect]
@@ -102,7 +102,8 @@ extension Raft {
         changeLeader { $0.change?.step = .proposed(record) }
     }
 
-    /// Held the log's end once and has fetched lately: it will not hold up the high watermark for long.
+    /// Returns whether the new voter has reached the log end offset at some point and has fetched recently. Such a
+    /// voter will not delay the high watermark for long.
     private func isCaughtUp(_ newcomer: ReplicaKey, now: Instant) -> Bool {
         guard case .leader(let state) = role,
             let progress = state.replicas.first(where: { $0.key == newcomer })
@@ -111,9 +112,9 @@ extension Raft {
             && progress.lastFetch > now - Limit.caughtUpAge
     }
 
-    // MARK: From static to dynamic
+    // MARK: Upgrade from static to dynamic voters
 
-    /// Why `kraft.version` cannot be raised to `level` now; nil if it can.
+    /// Returns the reason why `kraft.version` cannot be raised to `level` now, or nil if it can.
     public func refusalOfUpgrade(to level: Int16) -> Response.ChangeResponse? {
         if let refusal = refusalAsLeader() ?? refusalOfEarliness() ?? refusalOfConcurrency() {
             return refusal
@@ -132,8 +133,8 @@ extension Raft {
         return nil
     }
 
-    /// Writes the level and with it who the voters are, now with their directories (KIP-853). There is no way
-    /// back.
+    /// Appends the new `kraft.version` level together with the voter set, now including directory ids (KIP-853). The
+    /// upgrade cannot be reverted.
     public mutating func raiseKRaftVersion(
         to level: Int16, now: Instant, _ effects: inout [Effect]
     ) {
@@ -147,7 +148,8 @@ extension Raft {
         settle(now: now, &effects)
     }
 
-    /// What a voter of a static set last said of itself, if that is the incarnation which fetches now.
+    /// Returns the details that a static voter last sent in UpdateRaftVoter, provided that they support `level` and
+    /// match the directory id with which the voter now fetches.
     private func announcement(of voter: VoterSet.Voter, supporting level: Int16) -> VoterSet.Voter?
     {
         guard case .leader(let state) = role else { return nil }
@@ -158,19 +160,19 @@ extension Raft {
         return state.progress(of: voter)?.key == told.key ? told : nil
     }
 
-    /// This replica as a voter.
+    /// This replica's voter set entry, built from its configuration.
     var ownVoter: VoterSet.Voter {
         VoterSet.Voter(
             key, endpoints: configuration.endpoints, supportedVersions: Limit.kraftVersions)
     }
 
-    /// The set with what this replica says of itself, if that is not in it.
+    /// The voter set with this replica's entry updated, or nil if the entry needs no update.
     var setWithOwnNews: VoterSet? {
         guard log.voters.kraftVersion > 0, !configuration.endpoints.isEmpty else { return nil }
         return voters.updating(ownVoter)
     }
 
-    // MARK: Writing
+    // MARK: Appending voter sets
 
     private mutating func begin(
         _ step: VoterChange.Step, token: RequestToken?, waitsForCommit: Bool, deadline: Instant
@@ -182,7 +184,8 @@ extension Raft {
         }
     }
 
-    /// The end of an event: hands the driver the set that was decided upon, if this replica still leads.
+    /// Asks the driver to append the proposed voter set if this replica is still the leader. Runs at the end of an
+    /// event.
     mutating func proposeVoters(now: Instant, _ effects: inout [Effect]) {
         guard case .leader(let state) = role else { return }
         if state.change == nil, let updated = setWithOwnNews, refusalOfChange() == nil {
@@ -199,7 +202,7 @@ extension Raft {
         effects.append(.appendVoters(record))
     }
 
-    /// A set was written, and is in force from here on.
+    /// Handles an appended voter set, which takes effect immediately.
     mutating func votersWritten(now: Instant, _ effects: inout [Effect]) {
         let isAlone = voters.isOnly(key)
         let members = voters
@@ -225,7 +228,7 @@ extension Raft {
         }
     }
 
-    /// The disk is full: the log is as it was.
+    /// Reports that the voter set was not appended because the disk is full. The log is unchanged.
     public mutating func votersNotAppended(now: Instant, _ effects: inout [Effect]) {
         defer { assertInvariants() }
         guard isLeader else { return }
@@ -233,7 +236,7 @@ extension Raft {
         settle(now: now, &effects)
     }
 
-    /// The high watermark moved: perhaps past the set that was written.
+    /// Completes the pending change if the high watermark has passed its record.
     mutating func changeCommitted(_ effects: inout [Effect]) {
         guard case .leader(let state) = role, let change = state.change,
             case .written(let at) = change.step, at < highWatermark ?? .none
@@ -243,7 +246,7 @@ extension Raft {
         effects.append(.reply(token, .change(.init(standing: standing))))
     }
 
-    /// Gives up the change that is worked on. What was written stays, and may yet be committed.
+    /// Fails the pending change. A record that was already appended stays in the log and may still be committed.
     mutating func endChange(_ error: ErrorCode, _ message: String, _ effects: inout [Effect]) {
         guard case .leader(let state) = role, let change = state.change else { return }
         changeLeader { $0.change = nil }
@@ -251,7 +254,8 @@ extension Raft {
         effects.append(.reply(token, .change(changeRefusal(error, message))))
     }
 
-    /// Whether this leader has removed itself for good: others elect one of themselves.
+    /// Whether this leader's removal from the voter set is committed. It then resigns, and the remaining voters elect a
+    /// new leader.
     var isRemoved: Bool {
         guard case .leader(let state) = role, state.hasCommitted, !isVoter else { return false }
         return log.voters.latestOffset < highWatermark ?? .none
@@ -267,7 +271,7 @@ extension VoterChange {
 }
 
 extension Leader {
-    /// A voter of a static set said where it is.
+    /// Stores the details that a static voter sent in UpdateRaftVoter.
     fileprivate mutating func announced(_ voter: VoterSet.Voter) {
         announced.removeAll { $0.key.id == voter.key.id }
         let at = announced.firstIndex { $0.key.id > voter.key.id } ?? announced.endIndex

@@ -1,65 +1,70 @@
 public import Model
 
-/// One replica of the metadata quorum: Kafka's pull-based Raft (KIP-595, 630, 853, 996) as a value.
+/// The state machine of one metadata quorum replica. It implements Kafka's pull-based Raft (KIP-595, 630, 853, 996) and
+/// corresponds to `KafkaRaftClient`.
 ///
-/// Every event comes with the time and a list to which the value appends effects. It owns no clock, disk or
-/// socket, and draws chance from a seed, so that the same events always bring the same effects.
+/// Every event method takes the current time and a list to which it appends effects. The state machine uses no clock,
+/// disk or socket, and its randomness is seeded, so the same events always produce the same effects.
 ///
-/// Terms. The *term* is what the wire calls the leader epoch of `__cluster_metadata-0`. A *voter* votes and
-/// counts for commit, an *observer* only fetches. *Position* is (last epoch, log end), by which votes compare
-/// logs.
+/// Terminology: the *term* is the leader epoch of `__cluster_metadata-0`. A *voter* votes and counts towards commits,
+/// while an *observer* only fetches. A log's *position* is its last epoch and end offset, which elections compare.
 ///
-/// Promises, asserted where they could break:
-/// - term, vote and known leader are durable before anything that follows from them leaves (`.persist`
-///   comes first among the effects of an event);
-/// - one vote for each term, and the term never falls;
-/// - a voter's Fetch goes out only when its log is durable up to the offset it names;
-/// - the leader counts itself only up to its durable end, commits only past the start of its own term, and
-///   the high watermark never falls;
-/// - nothing below the high watermark is truncated;
-/// - observers neither stand nor lead, nor does, or votes, who has lost what it had on disk.
+/// Invariants, asserted where they could break:
+/// - The term, vote and known leader are durable before any message that depends on them is sent (`.persist` comes
+///   first among the effects of an event).
+/// - A replica votes at most once per term, and the term never decreases.
+/// - A voter sends a Fetch only when its log is durable up to the fetch offset.
+/// - The leader counts itself only up to its durable end and commits only past the start of its own term. The high
+///   watermark never decreases.
+/// - The log is never truncated below the high watermark.
+/// - Observers never become candidate or leader. A voter that lost log data neither campaigns nor votes until it has
+///   caught up.
 ///
-/// Departures from Kafka, all within the protocol: a replica that the newest set leaves out stands while that is not
-/// committed; a lost connection to the leader shortens the follower's
-/// fetch timer to a part of `connectionGrace`; the leader's own denial does too; a follower that was told
-/// EndQuorumEpoch grants pre-votes; a Prospective that hears BeginQuorumEpoch of its leader follows it.
+/// Differences from Kafka, all compatible with the protocol:
+/// - A replica that the latest voter set removes may still campaign until that set is committed.
+/// - A follower shortens its fetch timeout to at most `connectionGrace` when it loses its connection to the leader, or
+///   when the leader responds that it no longer leads.
+/// - A follower that has received EndQuorumEpoch grants pre-votes.
+/// - A prospective replica that receives BeginQuorumEpoch from its previous leader follows that leader again.
 public struct Raft: Sendable {
     public let configuration: Configuration
-    /// What the mind knows of the log on disk.
+    /// The offsets, epochs, snapshots and voter records of the log on disk.
     public internal(set) var log: LogShape
 
     public internal(set) var term: Term
-    /// Everything below is committed; nil until the first leader told. Never falls while the process runs.
+    /// The offset below which all records are committed, or nil until it is first learned. It never decreases while the
+    /// process runs.
     public internal(set) var highWatermark: Offset?
 
     var role: Role
-    /// Who led last, as far as this replica was told.
+    /// The most recent leader known to this replica.
     var lastLeader: LastLeader?
     var links = Links()
     var backoff = TimeoutBackoff()
     /// The latest term that `backoff` has counted.
     var countedTerm: Term
     var isShuttingDown = false
-    /// Something that was durable here is lost, and not all of it is known to be here again.
+    /// Whether this replica lost durable log data and has not yet caught up with everything committed.
     var hasForgotten: Bool
-    /// When the next question for an unknown leader may go out.
+    /// The earliest time at which the next leader discovery request may be sent.
     var discoveryNotBefore: Instant
-    /// When the first of them went out since a leader has answered.
+    /// When leader discovery started. A successful response from a leader resets it to nil.
     var discoverySince: Instant?
-    /// As last handed to the driver.
+    /// The election state in the most recent `persist` effect.
     var persisted: ElectionState
     var told: LeaderAndTerm
-    /// A leader was told of without an address.
+    /// Whether the last `leadershipChanged` effect named a leader whose address was unknown.
     var isToldUnreachable = false
     var random: PRNG
 
-    /// A replica as it was found on disk (raft.md, Start-up). `start` must be the first event.
+    /// Creates a replica from its state on disk. `start` must be the first event.
     ///
     /// - Parameters:
-    ///   - stored: content of `quorum-state`, or `.initial`.
-    ///   - log: the log and the newest snapshot, all durable.
-    ///   - hasForgotten: the log was longer once, by damage. Others may count on what it held, so until it has again
-    ///     all that is committed this replica votes for nobody, nor stands. `Effect.remembers` tells when.
+    ///   - stored: The contents of `quorum-state`, or `.initial`.
+    ///   - log: The log and the latest snapshot, which must be durable.
+    ///   - hasForgotten: Whether the log was truncated because of corruption. Commits may have relied on the lost
+    ///     records, so the replica neither votes nor campaigns until it has all committed records again.
+    ///     `Effect.remembers` signals that point.
     public init(
         configuration: Configuration, stored: ElectionState, log: LogShape,
         hasForgotten: Bool = false, now: Instant, seed: UInt64
@@ -88,7 +93,7 @@ public struct Raft: Sendable {
         }
     }
 
-    /// The first event.
+    /// Starts the replica. This must be the first event.
     public mutating func start(now: Instant, _ effects: inout [Effect]) {
         defer { assertInvariants() }
         persist(&effects)
@@ -121,7 +126,7 @@ public struct Raft: Sendable {
         return next
     }
 
-    /// The time has come. Harmless when nothing is due.
+    /// Processes expired timers and request timeouts. It is safe to call when nothing is due.
     public mutating func deadlineReached(now: Instant, _ effects: inout [Effect]) {
         defer { assertInvariants() }
         for overdue in links.takeOverdue(now: now) {
@@ -133,12 +138,12 @@ public struct Raft: Sendable {
         settle(now: now, &effects)
     }
 
-    // MARK: Questions
+    // MARK: Queries
 
-    /// The set in force.
+    /// The current voter set.
     public var voters: VoterSet { log.voters.voters }
 
-    /// What others know this replica by.
+    /// This replica's node id and directory id.
     public var key: ReplicaKey { ReplicaKey(configuration.id, configuration.directoryID) }
 
     public var isVoter: Bool { voters.contains(key) }
@@ -147,8 +152,8 @@ public struct Raft: Sendable {
 
     public var isLeader: Bool { role.name == .leader }
 
-    /// Whether this replica leads, and a majority has fetched so lately that it will not miss a leader for another
-    /// quarter of the fetch timeout.
+    /// Returns whether this replica is the leader and a majority has fetched recently enough that its fetch timeouts
+    /// will not expire for another quarter of the timeout.
     public func isFollowed(at now: Instant) -> Bool {
         guard case .leader(let state) = role else { return false }
         let since = now - configuration.fetchTimeout * 3 / 4
@@ -158,29 +163,31 @@ public struct Raft: Sendable {
         return following >= voters.majority
     }
 
-    /// Who leads the present term, as far as is known.
+    /// The current term and its leader, if known.
     public var leadership: LeaderAndTerm { LeaderAndTerm(leader: leader, term: term) }
 
-    /// Whether this replica leads and its high watermark speaks for its term.
+    /// Whether this replica is the leader and has committed a record of its term, which makes its high watermark
+    /// current.
     public var hasCommittedInTerm: Bool {
         guard case .leader(let state) = role else { return false }
         return state.hasCommitted
     }
 
-    /// Log end when the present leadership of this replica began; nil if it does not lead.
+    /// The log end offset at the time this replica became leader, or nil if it is not the leader.
     public var epochStart: Offset? {
         guard case .leader(let state) = role else { return nil }
         return state.epochStart
     }
 
-    /// When the leader before this one stepped down, as far as this replica knows: up to then it led, so that nobody
-    /// had to fall silent before this one was elected. Nil if it was lost, or if this replica does not lead.
+    /// When the previous leader stepped down voluntarily. That leader was active until then, so this election did not
+    /// follow a timeout. Nil if the previous leader may have failed, or if this replica is not the leader.
     public var predecessorSteppedDownAt: Instant? {
         guard case .leader(let state) = role else { return nil }
         return state.predecessorSteppedDownAt
     }
 
-    /// After `shutDown`: whether nobody needs this replica any more.
+    /// Whether the replica can stop after `shutDown`: it is not the leader, and all voters have acknowledged any
+    /// resignation.
     public var hasHandedOver: Bool {
         switch role {
         case .leader: false
@@ -189,7 +196,7 @@ public struct Raft: Sendable {
         }
     }
 
-    /// What must be on disk for the present state.
+    /// The term, leader and vote that must be persisted for the current role.
     public var electionState: ElectionState {
         switch role {
         case .unattached(let state):
@@ -214,7 +221,7 @@ public struct Raft: Sendable {
         }
     }
 
-    /// Where the leader of this term can be reached, if that is known.
+    /// The address of the current leader, if known.
     public var leaderAddress: QuorumAddress? {
         switch role {
         case .unattached, .candidate: nil
@@ -226,7 +233,7 @@ public struct Raft: Sendable {
         }
     }
 
-    /// What every answer says.
+    /// The current term and leader, as included in every response.
     var standing: Response.Standing {
         Response.Standing(term: term, leader: leader, address: leaderAddress)
     }
@@ -236,9 +243,9 @@ public struct Raft: Sendable {
             && (isVoter || isStillNeeded)
     }
 
-    /// Whether the newest set leaves this replica out and is not known to be committed. It may be the only one that
-    /// has it, so that those of the set before cannot win its vote, nor one another's: it stands, without counting
-    /// itself (Ongaro's dissertation §4.2.2).
+    /// Whether the latest voter set removes this replica but is not known to be committed. This replica may have the
+    /// only copy of that record, in which case it denies its vote to the other voters and they may be unable to elect a
+    /// leader. It therefore still campaigns, without counting its own vote (Ongaro's dissertation §4.2.2).
     private var isStillNeeded: Bool {
         !isVoter && log.voters.latestOffset >= highWatermark ?? .zero
             && log.voters.votersBefore.contains(key)

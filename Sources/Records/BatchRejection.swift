@@ -1,34 +1,34 @@
 public import Compression
 public import Model
 
-/// Why a leader refuses a producer's payload.
+/// The reason why a leader rejects a partition's data in a Produce request.
 public enum BatchRejection: Error, Hashable, Sendable {
     /// The payload is empty.
     case noBatch
-    /// Something follows the batch; a Produce request carries one per partition.
+    /// More data follows the batch. A Produce request must carry exactly one batch per partition.
     case moreThanOneBatch
-    /// The bytes are not a batch, or its records are not what the header says.
+    /// The data is not a valid batch, or its records do not match its header.
     case malformed(RecordBatchError)
-    /// The base offset is not 0: offsets are the leader's to give.
+    /// The base offset is not 0. Only the leader assigns offsets.
     case baseOffsetNotZero(Offset)
-    /// No records, or a range of offsets that is not as long as the records are many.
+    /// The batch has no records, or its record count does not match its offset range.
     case inconsistentCount(records: Int32, lastOffsetDelta: Int32)
-    /// Control records are the brokers' to write.
+    /// The batch is a control batch, which only brokers may write.
     case controlBatch
     /// A producer id without an epoch or without a sequence number.
     case incompleteProducer(epoch: Int16, sequence: Int32)
-    /// zstd in a request whose version does not know it.
+    /// The batch uses zstd, which the request version does not support.
     case zstdNotAllowed
-    /// Larger than the topic allows, as it came or as it would be kept.
+    /// The batch exceeds `max.message.bytes`, either as received or after recompression.
     case tooLarge(size: Int, max: Int)
-    /// Larger than a segment of the topic.
+    /// The batch exceeds the topic's `segment.bytes`.
     case largerThanSegment(size: Int, segmentBytes: Int)
-    /// Records that the topic refuses, the first `BatchValidator.rejectionsMax` of them.
+    /// Some records failed validation. At most `BatchValidator.rejectionsMax` of them are listed.
     case invalidRecords([RecordRejection])
-    /// The topic's codec could not pack the records.
+    /// Recompressing the records with the topic's codec failed.
     case cannotRepack(CompressionError)
 
-    /// What the producer is told.
+    /// The error code for the Produce response.
     public var errorCode: ErrorCode {
         switch self {
         case .noBatch, .moreThanOneBatch, .baseOffsetNotZero, .inconsistentCount,
@@ -44,13 +44,13 @@ public enum BatchRejection: Error, Hashable, Sendable {
         }
     }
 
-    /// The records at fault, for the per-record part of the answer (Produce v8, KIP-467).
+    /// The invalid records, for the `RecordErrors` field of the response (Produce v8, KIP-467).
     public var recordRejections: [RecordRejection] {
         guard case .invalidRecords(let records) = self else { return [] }
         return records
     }
 
-    /// What is wrong, in words for the `ErrorMessage` of the answer.
+    /// The text for the `ErrorMessage` field of the response.
     public var message: String {
         switch self {
         case .noBatch: "the request holds no record batch for the partition"
@@ -74,7 +74,7 @@ public enum BatchRejection: Error, Hashable, Sendable {
 }
 
 extension RecordBatchError {
-    /// What a producer is told whose batch has this error.
+    /// The error code for the Produce response.
     fileprivate var errorCodeForProducer: ErrorCode {
         switch self {
         case .crcMismatch, .tooSmall: .corruptMessage
@@ -82,7 +82,7 @@ extension RecordBatchError {
         case .compression(let error):
             switch error {
             case .corrupt, .truncated: .corruptMessage
-            // A Java producer answers this by splitting the batch, which is what helps.
+            // The Java producer handles this error by splitting the batch, which resolves it.
             case .limitExceeded: .messageTooLarge
             case .invalidLevel, .libraryFailed: .unknownServerError
             }
@@ -94,7 +94,7 @@ extension RecordBatchError {
 }
 
 extension BatchRejection {
-    /// Whether all that is wrong may be `BatchRules.unpackedMax`.
+    /// True if decompression exceeded `BatchRules.unpackedMax`. The batch may be valid under a higher limit.
     public var exceedsUnpackedMax: Bool {
         if case .malformed(.compression(.limitExceeded)) = self { true } else { false }
     }

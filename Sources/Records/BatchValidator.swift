@@ -2,27 +2,24 @@ public import Bytes
 internal import Compression
 public import Model
 
-/// What a leader does with the bytes that a producer sent for one partition, before it appends
-/// them.
+/// The validation that a leader applies to a partition's produced data before appending it (Kafka's `LogValidator`).
 ///
-/// The order of the checks is Kafka's, so that a payload with two faults is answered with the
-/// same code: one batch, magic, zstd; base offset, size, checksum; counts, control, producer;
-/// then the records. A batch that may stay as it is packed is checked without memory per record
-/// and stamped where it lies. Records of packed batches are checked too: consumers would
-/// otherwise be the first to find out.
+/// The checks run in Kafka's order, so that data with several errors gets the same error code: single batch, magic,
+/// zstd; base offset, size, CRC; counts, control flag, producer fields; then the records. A batch that needs no
+/// recompression is validated without per-record allocations and updated in place. Compressed records are validated
+/// too, so that consumers are not the first to encounter an invalid record.
 ///
 /// Like Kafka's `LogValidator`, it accepts any offset deltas and attribute bits. It renumbers the records and clears
 /// the batch attributes that only brokers may set.
 public enum BatchValidator {
-    /// Records whose faults are listed one by one; a batch may hold many more.
+    /// The maximum number of invalid records that are reported per batch.
     public static let rejectionsMax = 100
 
-    /// Checks `payload`, the records of one partition in a Produce request, and makes it ready to
-    /// append.
+    /// Validates `payload`, the records of one partition in a Produce request, and prepares it for appending.
     ///
-    /// The caller must be the only user of the bytes: timestamps and checksum are written in place.
+    /// The caller must have exclusive access to the bytes, because the timestamp and the CRC are updated in place.
     ///
-    /// - Parameter now: the leader's clock, for the allowed range of times and for append times.
+    /// - Parameter now: the leader's wall-clock time, used for the allowed timestamp range and for `LogAppendTime`.
     public static func validate(
         _ payload: SharedBytes, rules: BatchRules, now: Timestamp
     ) throws(BatchRejection) -> ValidatedBatch {
@@ -71,8 +68,8 @@ public enum BatchValidator {
         return batch
     }
 
-    /// A header with an odd value under a wrong checksum was damaged on its way, which a producer
-    /// cures by sending it again; under a right one it was made so.
+    /// Reports an invalid header field as a CRC mismatch if the CRC is wrong too. The batch was then corrupted in
+    /// transit, and a retry can succeed. With a correct CRC, the producer wrote the invalid value.
     private static func damage(
         to payload: SharedBytes, behind error: RecordBatchError
     ) -> RecordBatchError {
@@ -160,7 +157,7 @@ public enum BatchValidator {
 }
 
 extension RecordBatchAttributes {
-    /// A delete horizon, or a bit that is not assigned.
+    /// True if the delete horizon flag or an unassigned bit is set.
     fileprivate var hasBitsOnlyBrokersSet: Bool { rawValue & ~0b11_1111 != 0 }
 
     fileprivate mutating func clearBitsOnlyBrokersSet() { rawValue &= 0b11_1111 }

@@ -1,14 +1,14 @@
 public import Bytes
 public import Model
 
-/// A record of a control batch: its kind, and a body whose schema the kind names.
+/// A record in a control batch. Its type determines the schema of its value.
 ///
-/// Consumers skip these records, but their offsets count.
+/// Consumers skip control records, but each one occupies an offset.
 public struct ControlRecord: Hashable, Sendable {
     public let type: ControlRecordType
     public let offset: Offset
     public let timestamp: Timestamp
-    /// The body; it begins with its own version.
+    /// The encoded value, which starts with its own version number.
     public let value: SharedBytes
 
     public init(
@@ -20,9 +20,9 @@ public struct ControlRecord: Hashable, Sendable {
         self.value = value
     }
 
-    /// Reads key and value of a record out of a control batch; nil if it lacks either.
+    /// Parses a record from a control batch. Returns nil if the value is missing or the key is missing or malformed.
     ///
-    /// Kafka reads a key of any version as one of version 0, and so do we.
+    /// As in Kafka, a key of any version is parsed as version 0.
     public init?(_ record: Record) {
         guard let key = record.key, let value = record.value else { return nil }
         guard key.count >= 4, key.integer(at: 0, as: Int16.self) >= 0 else { return nil }
@@ -31,7 +31,7 @@ public struct ControlRecord: Hashable, Sendable {
             timestamp: record.timestamp, value: value)
     }
 
-    /// The key that names a kind: int16 version 0, int16 type.
+    /// Encodes the key of a control record: int16 version 0, int16 type.
     static func key(_ type: ControlRecordType) -> SharedBytes {
         var writer = ByteWriter(capacity: 4)
         writer.int16(0)
@@ -41,11 +41,10 @@ public struct ControlRecord: Hashable, Sendable {
 }
 
 extension RecordBatchView {
-    /// Bytes that the records of a control batch may take; the largest, a list of voters, is far
-    /// below.
+    /// The maximum size in bytes of a control batch's records. The largest real one, a voter set, is far smaller.
     public static let controlMax = 16 << 20
 
-    /// The records of a control batch: mostly one, but the batch that opens a term may hold
+    /// Returns the records of a control batch. There is usually one, but the first batch of a Raft term may have
     /// several. Traps if this is not a control batch.
     public func controlRecords() throws(RecordBatchError) -> [ControlRecord] {
         precondition(isControl, "only control batches hold control records")
@@ -60,7 +59,7 @@ extension RecordBatchView {
         return found
     }
 
-    /// The end of a transaction if this batch marks one, else nil. A marker is alone in its batch.
+    /// Returns the batch's transaction marker, or nil if it has none. A marker is the only record in its batch.
     public func endTransactionMarker() throws(RecordBatchError) -> EndTransactionMarker? {
         guard isControl, isTransactional else { return nil }
         let records = try controlRecords()

@@ -1,10 +1,10 @@
 public import Bytes
 
-/// How a transaction ended, as its coordinator had it written to each partition (KIP-98).
+/// The commit or abort marker that the transaction coordinator writes to each partition of a transaction (KIP-98).
 public struct EndTransactionMarker: Hashable, Sendable {
-    /// Whether consumers may read the transaction's records.
+    /// True for a commit, false for an abort.
     public let isCommit: Bool
-    /// Which leadership of the transaction log sent it; an older one than before is refused.
+    /// The epoch of the transaction coordinator. A marker with a lower epoch than the previous one is rejected.
     public let coordinatorEpoch: Int32
 
     public init(isCommit: Bool, coordinatorEpoch: Int32) {
@@ -12,8 +12,8 @@ public struct EndTransactionMarker: Hashable, Sendable {
         self.coordinatorEpoch = coordinatorEpoch
     }
 
-    /// Nil unless the record is a marker: int16 version 0 or later, int32 coordinator epoch. What
-    /// later versions add behind that is passed over.
+    /// Parses a commit or abort record, whose value is an int16 version (0 or later) and an int32 coordinator epoch.
+    /// Fields added by later versions are ignored. Returns nil for any other record.
     public init?(_ record: ControlRecord) {
         guard record.type == .commit || record.type == .abort else { return nil }
         guard record.value.count >= 6 else { return nil }
@@ -22,10 +22,10 @@ public struct EndTransactionMarker: Hashable, Sendable {
             isCommit: record.type == .commit, coordinatorEpoch: record.value.integer(at: 2))
     }
 
-    /// The kind of record that says so.
+    /// The control record type of this marker.
     public var type: ControlRecordType { isCommit ? .commit : .abort }
 
-    /// Its body at version 0.
+    /// The record value, encoded as version 0.
     public var value: SharedBytes {
         var writer = ByteWriter(capacity: 6)
         writer.int16(0)

@@ -1,26 +1,26 @@
 internal import Bytes
 
-/// What a leader asks of a record, of one as nearly all are: without attributes and headers, each number in one or two
-/// bytes, the key shorter than 64. It is read from three words, in less than a third of the time that `RecordFields`
-/// takes, which reads all others.
+/// A fast-path parser for the record fields that the leader validates. It handles the common case: no attributes, no
+/// headers, varints of at most two bytes, and a key shorter than 64 bytes. It reads three 64-bit words and takes less
+/// than a third of the time of `RecordFields`, which parses all other records.
 struct PlainRecord {
     let timestampDelta: Int64
     let offsetDelta: Int32
     /// -1 without a key.
     let keyCount: Int
 
-    /// Leaves the reader behind the record; where it was, if the record is of another kind or damaged, or less than a
-    /// word long with what is behind it.
+    /// Parses a record and advances the reader past it. Returns nil without advancing if the record does not fit the
+    /// fast path, is malformed, or too few bytes remain for a word read.
     @inline(__always)
     init?(_ reader: inout ByteReader) {
         guard let first = reader.word(ahead: 0) else { return nil }
         var front = Numbers(first, at: 0)
         guard let length = front.next(), length & 1 == 0 else { return nil }
         let end = front.place &+ length >> 1
-        // The last byte is the number of headers, the next one the attributes.
+        // The record's last byte is the header count, and the byte after the length is the attributes. Both must be 0.
         guard let last = reader.word(ahead: end &- 8), last >> 56 == 0, front.skipsZero(),
             let timestampDelta = front.next(), let offsetDelta = front.next(),
-            // The front has taken seven bytes of the word at most.
+            // The preceding fields use at most seven bytes of the word, so the key length is still in it.
             front.word & 0x80 == 0
         else { return nil }
         let keyCount = Numbers.signed(Int(truncatingIfNeeded: front.word & 0x7f))
@@ -37,10 +37,10 @@ struct PlainRecord {
     }
 }
 
-/// Varints of one or two bytes, one after the other off the low end of a word.
+/// A decoder for consecutive one- or two-byte varints in a 64-bit word, starting at its low end.
 private struct Numbers {
     private(set) var word: UInt64
-    /// Of the next one, in bytes from the beginning of the record.
+    /// The position of the next varint, in bytes from the start of the record.
     private(set) var place: Int
 
     @inline(__always)
@@ -49,7 +49,7 @@ private struct Numbers {
         self.place = place
     }
 
-    /// As it stands, before zigzag is undone; nil for a longer one.
+    /// Returns the next varint without zigzag decoding, or nil if it is longer than two bytes.
     @inline(__always)
     mutating func next() -> Int? {
         let low = Int(truncatingIfNeeded: word & 0x7f)
@@ -65,7 +65,7 @@ private struct Numbers {
         return high | low
     }
 
-    /// Passes over a byte; false if it is not zero.
+    /// Skips one zero byte. Returns false if the byte is not zero.
     @inline(__always)
     mutating func skipsZero() -> Bool {
         guard word & 0xff == 0 else { return false }
@@ -74,7 +74,7 @@ private struct Numbers {
         return true
     }
 
-    /// Undoes zigzag.
+    /// Applies zigzag decoding.
     @inline(__always)
     static func signed(_ raw: Int) -> Int { raw >> 1 ^ -(raw & 1) }
 }

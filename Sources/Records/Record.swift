@@ -1,28 +1,27 @@
 public import Bytes
 public import Model
 
-/// One record of a batch. Key, value and headers are slices of the batch's unpacked bytes.
+/// One record of a batch. Its key, value and headers are slices of the batch's decompressed bytes.
 ///
-/// Headers stay as they lie in the batch until somebody asks: a header of two bytes would be some
-/// sixty in memory, and a broker has no use for it.
+/// Headers are decoded only on demand. A two-byte header would take about 60 bytes in memory, and the broker does not
+/// use headers.
 public struct Record: Hashable, Sendable {
-    /// Its place in the log.
+    /// The record's offset in the log.
     public let offset: Offset
-    /// Its own time, or the batch's append time.
+    /// The record's create time, or the batch's log append time.
     public let timestamp: Timestamp
-    /// What compaction goes by, if there is one.
+    /// The key, which compaction uses. Nil for a record without a key.
     public let key: SharedBytes?
-    /// The contents; null is a tombstone on a compacted topic.
+    /// The value. On a compacted topic, nil marks a tombstone.
     public let value: SharedBytes?
-    /// How many headers there are.
+    /// The number of headers.
     public let headerCount: Int
-    /// The headers as they lie in the batch, behind their count.
+    /// The encoded headers, without the leading count.
     public let headerBytes: SharedBytes
-    /// Bytes of the record as it lies in the batch before packing, its length field included; 0 for
-    /// a record that was not read from one.
+    /// The uncompressed encoded size including the length field, or 0 if the record was not read from a batch.
     public let sizeInBytes: Int
 
-    /// A record to be written.
+    /// Creates a record for writing.
     public init(
         offset: Offset, timestamp: Timestamp, key: SharedBytes?, value: SharedBytes?,
         headers: [RecordHeader] = []
@@ -32,7 +31,7 @@ public struct Record: Hashable, Sendable {
             headerCount: headers.count, headerBytes: RecordHeader.encoded(headers), sizeInBytes: 0)
     }
 
-    /// A record that was read; `headerBytes` are `headerCount` well-formed headers.
+    /// Creates a decoded record. `headerBytes` must contain `headerCount` well-formed headers.
     init(
         offset: Offset, timestamp: Timestamp, key: SharedBytes?, value: SharedBytes?,
         headerCount: Int, headerBytes: SharedBytes, sizeInBytes: Int
@@ -46,7 +45,7 @@ public struct Record: Hashable, Sendable {
         self.sizeInBytes = sizeInBytes
     }
 
-    /// The headers in the order of the producer. Each call decodes them.
+    /// The headers in the order in which the producer set them. Every access decodes them again.
     public var headers: [RecordHeader] {
         guard headerCount > 0 else { return [] }
         var reader = ByteReader(headerBytes)

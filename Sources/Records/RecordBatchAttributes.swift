@@ -1,10 +1,10 @@
 public import Compression
 
-/// Which clock a batch's timestamps come from.
+/// The source of a batch's timestamps.
 public enum TimestampType: UInt8, Hashable, Sendable {
-    /// The producer's, one per record.
+    /// The producer sets a timestamp on each record.
     case createTime = 0
-    /// The leader's at the append, one for the whole batch.
+    /// The leader sets one timestamp for the whole batch when it appends it.
     case logAppendTime = 1
 }
 
@@ -28,13 +28,13 @@ public struct RecordBatchAttributes: Hashable, Sendable, RawRepresentable {
         if hasDeleteHorizon { rawValue |= 1 << 6 }
     }
 
-    /// The codec, or nil for a number that nobody has assigned.
+    /// The compression codec, or nil if the codec id is unassigned.
     @inlinable
     public var assignedCodec: CompressionCodec? {
         CompressionCodec(rawValue: UInt8(truncatingIfNeeded: rawValue & 7))
     }
 
-    /// Bit 3.
+    /// Bit 3: the timestamp type.
     @inlinable
     public var timestampType: TimestampType {
         get { rawValue & (1 << 3) == 0 ? .createTime : .logAppendTime }
@@ -46,8 +46,8 @@ public struct RecordBatchAttributes: Hashable, Sendable, RawRepresentable {
 
     /// Bit 4: part of a transaction.
     @inlinable public var isTransactional: Bool { rawValue & (1 << 4) != 0 }
-    /// Bit 5: a marker for the system, skipped by consumers.
+    /// Bit 5: a control batch, which consumers skip.
     @inlinable public var isControl: Bool { rawValue & (1 << 5) != 0 }
-    /// Bit 6: the base timestamp holds the time after which tombstones or markers may go (KIP-534).
+    /// Bit 6: the base timestamp is the delete horizon, after which tombstones or markers may be removed (KIP-534).
     @inlinable public var hasDeleteHorizon: Bool { rawValue & (1 << 6) != 0 }
 }

@@ -2,12 +2,13 @@ public import Bytes
 public import Compression
 public import Model
 
-/// Writes one batch: for producers, coordinators, the metadata quorum and compaction.
+/// A builder for one record batch (Kafka's `MemoryRecordsBuilder`), used by producers, coordinators, the metadata
+/// quorum and compaction.
 ///
-/// Records go straight into the bytes that become the batch; only packing takes a second block.
-/// Offsets rise; without gaps unless the caller places records itself, as compaction does.
+/// Records are encoded directly into the batch's buffer; only compression needs a second buffer. Offsets ascend without
+/// gaps, unless the caller supplies them, as compaction does.
 public struct RecordBatchBuilder: ~Copyable {
-    /// What the header says that does not come from the records.
+    /// The header fields that are not derived from the records.
     public struct Options: Sendable {
         public var baseOffset = Offset.zero
         public var partitionLeaderEpoch = LeaderEpoch.none
@@ -20,15 +21,15 @@ public struct RecordBatchBuilder: ~Copyable {
         public var producerID = ProducerID.none
         public var producerEpoch: Int16 = -1
         public var baseSequence: Int32 = -1
-        /// Set by compaction: when tombstones or markers may go (KIP-534).
+        /// The time after which tombstones or markers may be removed (KIP-534). Compaction sets it.
         public var deleteHorizon: Timestamp?
-        /// The largest timestamp, where it is not that of the records: with append time.
+        /// Overrides the maximum timestamp of the records. Used for `LogAppendTime`.
         public var maxTimestamp: Timestamp?
 
         public init() {}
     }
 
-    /// What the header will say.
+    /// The header fields of the batch.
     public let options: Options
     /// Records so far.
     public private(set) var recordCount: Int32 = 0
@@ -38,7 +39,7 @@ public struct RecordBatchBuilder: ~Copyable {
     private var baseTimestamp: Timestamp?
     private var maxTimestamp = Timestamp.none
 
-    /// An empty batch with room for `capacity` bytes before it must grow.
+    /// An empty batch with an initial capacity of `capacity` bytes.
     public init(_ options: Options = Options(), capacity: Int = 1024) {
         self.options = options
         writer = ByteWriter(capacity: capacity)
@@ -46,13 +47,13 @@ public struct RecordBatchBuilder: ~Copyable {
         baseTimestamp = options.deleteHorizon
     }
 
-    /// Bytes of the batch if it ended here and were not packed.
+    /// The current uncompressed size of the batch in bytes.
     public var sizeInBytes: Int { writer.count }
     public var isEmpty: Bool { recordCount == 0 }
     /// The offset that the next record gets.
     public var nextOffset: Offset { options.baseOffset + Int64(lastOffsetDelta) + 1 }
 
-    /// Adds a record behind the last and answers its offset.
+    /// Appends a record at the next offset and returns that offset.
     @discardableResult
     public mutating func append(
         timestamp: Timestamp, key: SharedBytes?, value: SharedBytes?, headers: [RecordHeader] = []
@@ -64,7 +65,7 @@ public struct RecordBatchBuilder: ~Copyable {
         return offset
     }
 
-    /// Adds a record at its own offset, which must lie behind the last.
+    /// Appends a record at its own offset, which must be greater than the previous record's.
     public mutating func append(_ record: Record) {
         let delta = record.offset - options.baseOffset
         precondition(delta > Int64(lastOffsetDelta), "offsets rise")
@@ -73,7 +74,8 @@ public struct RecordBatchBuilder: ~Copyable {
         baseTimestamp = base
         write(
             record, offsetDelta: Int32(delta),
-            // Both come from an int64 on the wire; the sum wraps back to what it was when read.
+            // Both values are arbitrary int64s from the wire. The subtraction may wrap, and the reader's addition wraps
+            // back.
             timestampDelta: record.timestamp.rawValue &- base.rawValue)
         lastOffsetDelta = Int32(delta)
         recordCount += 1
@@ -88,7 +90,7 @@ public struct RecordBatchBuilder: ~Copyable {
         append(timestamp: timestamp, key: ControlRecord.key(type), value: value)
     }
 
-    /// The most that a record can add to a batch before packing.
+    /// Returns an upper bound on the uncompressed size in bytes that a record adds to a batch.
     public static func sizeMax(
         key: SharedBytes?, value: SharedBytes?, headers: [RecordHeader]
     ) -> Int {
@@ -99,10 +101,10 @@ public struct RecordBatchBuilder: ~Copyable {
 }
 
 extension RecordBatchBuilder {
-    /// The batch. A library that cannot pack is the only thing that can go wrong.
+    /// Finishes the batch and returns its bytes. Throws only if compression fails.
     ///
-    /// - Parameter lastOffset: where the batch ends if that is behind its last record, which is how
-    ///   compaction keeps the range of a batch; it must be given for a batch without records.
+    /// - Parameter lastOffset: the batch's last offset, if it is greater than the last record's. Compaction uses it to
+    ///   preserve the offset range. It is required for an empty batch.
     public consuming func finish(
         lastOffset: Offset? = nil
     ) throws(CompressionError) -> SharedBytes {
@@ -172,7 +174,7 @@ extension RecordBatchBuilder {
 }
 
 extension RecordBatchBuilder {
-    /// The batch of `header` without its records, as compaction leaves it: offsets, producer and time stay.
+    /// Builds an empty batch that keeps the offsets, producer state and timestamp of `header`, as compaction needs.
     public static func emptied(_ header: RecordBatchHeader) -> SharedBytes {
         RecordBatchHeader(
             baseOffset: header.baseOffset, partitionLeaderEpoch: header.partitionLeaderEpoch,

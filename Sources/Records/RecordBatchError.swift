@@ -1,28 +1,28 @@
 public import Compression
 
-/// What is wrong with bytes that should be a record batch.
+/// An error in the encoding of a record batch.
 public enum RecordBatchError: Error, Hashable, Sendable {
-    /// Fewer bytes than the batch claims: a cut-off tail, or a header that is not all there.
+    /// The header is incomplete, or there are fewer bytes than the batch length specifies.
     case truncated(needed: Int, available: Int)
-    /// A batch length that does not even cover the header.
+    /// The batch length is smaller than the header.
     case tooSmall(size: Int)
     /// A magic other than 2. Formats 0 and 1 are neither written nor read.
     case unsupportedMagic(Int8)
-    /// A codec number that nobody has assigned.
+    /// The compression codec id is unassigned.
     case unknownCodec(UInt8)
-    /// The checksum in the header is not that of the bytes.
+    /// The CRC in the header does not match the data.
     case crcMismatch(stored: UInt32, computed: UInt32)
-    /// A negative base offset or delta, or one that runs past the last offset there is.
+    /// The base offset or the last offset delta is negative, or the last offset overflows.
     case invalidOffsets(base: Int64, lastDelta: Int32)
-    /// A negative record count, or one that the records do not bear out.
+    /// The record count is negative or does not match the records.
     case invalidRecordCount(Int32)
     /// A record that does not follow the format; `index` counts from 0.
     case malformedRecord(index: Int, RecordFault)
     /// Bytes left over after the last record.
     case trailingBytes(Int)
-    /// The records could not be unpacked.
+    /// The records could not be decompressed.
     case compression(CompressionError)
-    /// A record of a control batch without the key or the value that its kind has.
+    /// A control record lacks the key or the value that its type requires.
     case malformedControlRecord(index: Int)
 }
 
@@ -47,19 +47,19 @@ extension RecordBatchError: CustomStringConvertible {
     }
 }
 
-/// What is wrong with one record.
+/// An error in the encoding of one record.
 public enum RecordFault: Hashable, Sendable {
-    /// It ends before its fields do.
+    /// The data ends in the middle of the record.
     case truncated
-    /// Its length field is not the length of its fields.
+    /// The record's length field does not match the total size of its fields.
     case lengthMismatch
-    /// A length or count below the least allowed, or a header whose key is null.
+    /// A length or count is below its minimum, or a header has a null key.
     case invalidLength
     /// A varint longer than its type allows.
     case invalidVarint
-    /// Its offset does not lie inside its batch or does not follow the one before.
+    /// The record's offset is outside the batch's range or out of order.
     case offsetOutOfOrder
-    /// Its timestamp is outside what 64 bits hold.
+    /// The record's timestamp overflows 64 bits.
     case timestampOverflow
 }
 

@@ -1,11 +1,10 @@
 internal import Bytes
 internal import Model
 
-// Headers that are written rather than read. `sizeInBytes` and `crc` come from the bytes they end
-// up on.
+// Encoding of batch headers. The size and the CRC are computed from the finished batch.
 
 extension RecordBatchHeader {
-    /// A header for records that are still to be packed and measured.
+    /// Creates a header for a new batch, with placeholders for the size and the CRC.
     init(
         baseOffset: Offset, partitionLeaderEpoch: LeaderEpoch, attributes: RecordBatchAttributes,
         lastOffsetDelta: Int32, baseTimestamp: Timestamp, maxTimestamp: Timestamp,
@@ -25,7 +24,7 @@ extension RecordBatchHeader {
         self.recordCount = recordCount
     }
 
-    /// Writes the header over the first 61 bytes of a batch of which `bytes` is the whole.
+    /// Writes the header, including size and CRC, over the first 61 bytes of `bytes`, which must be the complete batch.
     func stamp(on bytes: SharedBytes) {
         precondition(bytes.count >= Self.size, "room for the header")
         precondition(bytes.count <= Int(Int32.max), "a batch is smaller than 2^31 bytes")
@@ -44,7 +43,7 @@ extension RecordBatchHeader {
         bytes.overwrite(bytes.crc32c(At.attributes..<bytes.count), at: At.crc)
     }
 
-    /// A batch of this header and a copy of `payload`.
+    /// Builds a batch from this header and a copy of `payload`.
     func batch(with payload: SharedBytes) -> SharedBytes {
         var writer = ByteWriter(capacity: Self.size + payload.count)
         writer.zeros(Self.size)

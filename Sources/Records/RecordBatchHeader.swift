@@ -2,24 +2,23 @@ public import Bytes
 public import Compression
 public import Model
 
-/// The 61 bytes before the records of a batch, format v2 (KIP-98), as plain values.
+/// The decoded 61-byte header of a record batch in message format v2 (KIP-98).
 ///
-/// A header that exists has passed the checks that make its derived values safe: the batch is at
-/// least as large as its header, the magic is 2, the codec is known, counts are not negative and
-/// no offset of the batch overflows. Nothing says that its checksum is right; only a whole batch
-/// can tell.
+/// Decoding validates everything that the derived values depend on: the batch is at least as large as its header, the
+/// magic is 2, the codec is known, counts are not negative, and no offset overflows. It does not verify the CRC, which
+/// requires the complete batch.
 @frozen
 public struct RecordBatchHeader: Hashable, Sendable {
-    /// Bytes before the records.
+    /// The size of the header in bytes.
     public static let size = 61
-    /// Bytes before the part that the batch length counts.
+    /// The size of the base offset and length fields, which the batch length excludes.
     public static let lengthPrefix = 12
-    /// Bytes needed to know how large the batch is and whether it is one.
+    /// The number of bytes needed to read the batch length and the magic.
     public static let probeSize = 17
-    /// Bytes of the smallest message of format 0.
+    /// The size in bytes of the smallest message in format v0.
     @usableFromInline static let oldMessageSizeMin = 26
 
-    /// Where the fields are, in bytes from the start of the batch.
+    /// The byte positions of the fields, relative to the start of the batch.
     public enum At {
         public static let baseOffset = 0
         public static let batchLength = 8
@@ -38,21 +37,21 @@ public struct RecordBatchHeader: Hashable, Sendable {
 
     /// Offset of the first record the batch was written with.
     public var baseOffset: Offset
-    /// Bytes of the whole batch, header included.
+    /// The size of the batch in bytes, including the header.
     public var sizeInBytes: Int
-    /// The leadership that appended it; -1 before a leader stamped it.
+    /// The epoch of the leader that appended the batch, or -1 before it is appended.
     public var partitionLeaderEpoch: LeaderEpoch
     /// CRC-32C of everything from the attributes on.
     public var crc: UInt32
-    /// Codec, clock and flags.
+    /// The compression codec, the timestamp type and the flags.
     public var attributes: RecordBatchAttributes
     /// Distance from the first offset to the last, kept through compaction.
     public var lastOffsetDelta: Int32
-    /// What the records' timestamp deltas count from; see also `deleteHorizon`.
+    /// The base for the records' timestamp deltas. See also `deleteHorizon`.
     public var baseTimestamp: Timestamp
     /// The largest timestamp of the batch.
     public var maxTimestamp: Timestamp
-    /// Who wrote it, or -1.
+    /// The producer id, or -1.
     public var producerID: ProducerID
     /// Epoch of the producer, or -1.
     public var producerEpoch: Int16
@@ -61,7 +60,7 @@ public struct RecordBatchHeader: Hashable, Sendable {
     /// Records in the batch; compaction may leave none.
     public var recordCount: Int32
 
-    /// Reads the header of the batch that begins at `index`. The records need not be there.
+    /// Decodes the header of the batch that starts at `index`. `bytes` need not contain the records.
     @inlinable
     public init(_ bytes: SharedBytes, at index: Int = 0) throws(RecordBatchError) {
         precondition(index >= 0 && index <= bytes.count, "a place inside the bytes")
@@ -101,7 +100,7 @@ public struct RecordBatchHeader: Hashable, Sendable {
             throw .unknownCodec(UInt8(truncatingIfNeeded: attributes.rawValue & 7))
         }
         guard recordCount >= 0 else { throw .invalidRecordCount(recordCount) }
-        // One offset is kept free above the last, for `nextOffset`.
+        // The offset after the last one must not overflow either, because `nextOffset` computes it.
         guard
             lastOffsetDelta >= 0, baseOffset >= .zero,
             baseOffset.rawValue < Int64.max - Int64(lastOffsetDelta)
@@ -110,13 +109,13 @@ public struct RecordBatchHeader: Hashable, Sendable {
 }
 
 extension RecordBatchHeader {
-    /// 2: the only format there is here.
+    /// Always 2, the only supported message format.
     @inlinable public var magic: Int8 { 2 }
     /// Offset of the last record the batch was written with.
     @inlinable public var lastOffset: Offset { baseOffset + Int64(lastOffsetDelta) }
     /// The offset after the batch.
     @inlinable public var nextOffset: Offset { lastOffset.next }
-    /// How the records are packed.
+    /// The compression codec of the records.
     @inlinable
     public var compression: CompressionCodec {
         guard let codec = attributes.assignedCodec else {
@@ -131,8 +130,7 @@ extension RecordBatchHeader {
     /// After this time compaction may drop the batch's tombstones or markers (KIP-534).
     @inlinable
     public var deleteHorizon: Timestamp? { hasDeleteHorizon ? baseTimestamp : nil }
-    /// Whether it is as its producer wrote it, as far as can be told: compaction leaves fewer records than offsets, or
-    /// notes in the batch until when its tombstones stay.
+    /// True if the batch shows no sign of compaction: it has a record for every offset and no delete horizon.
     @inlinable
     public var hasAllRecords: Bool { recordCount == lastOffsetDelta &+ 1 && !hasDeleteHorizon }
     /// Whether an idempotent or transactional producer wrote it.
@@ -144,8 +142,7 @@ extension RecordBatchHeader {
         return Self.sequence(baseSequence, advancedBy: lastOffsetDelta)
     }
 
-    /// Sequence numbers run from 0 to 2147483647 and then from 0 again. Neither argument is
-    /// negative.
+    /// Adds `count` to a sequence number, wrapping from 2147483647 to 0. Neither argument may be negative.
     @inlinable
     public static func sequence(_ sequence: Int32, advancedBy count: Int32) -> Int32 {
         Int32(truncatingIfNeeded: (Int64(sequence) + Int64(count)) & Int64(Int32.max))

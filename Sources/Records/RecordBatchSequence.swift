@@ -1,22 +1,21 @@
 public import Bytes
 
-/// The batches in a run of bytes, one after the other.
+/// An iterator over the record batches in a buffer.
 ///
-/// A fetch answer may end inside a batch, so a tail that is cut off ends the sequence without an
-/// error and is reported in `cutOffTail`. Bytes that cannot be a batch are an error.
+/// A fetch response may end with a partial batch. That ends the iteration without an error and is reported in
+/// `cutOffTail`. Any other invalid data is an error.
 @frozen
 public struct RecordBatchSequence: Sendable {
     @usableFromInline let bytes: SharedBytes
 
-    /// Where the next batch begins: bytes before it have been handed out.
+    /// The byte position of the next batch.
     public private(set) var position: Int {
         @inlinable get { cursor }
         set { cursor = newValue }
     }
     @usableFromInline var cursor = 0
 
-    /// Bytes at the end that begin a batch and do not finish it. Known once `next` has answered
-    /// nil.
+    /// The size in bytes of the partial batch at the end, or 0. Valid once `next` has returned nil.
     public private(set) var cutOffTail: Int {
         @inlinable get { tail }
         set { tail = newValue }
@@ -25,7 +24,7 @@ public struct RecordBatchSequence: Sendable {
 
     @inlinable public init(_ bytes: SharedBytes) { self.bytes = bytes }
 
-    /// The next whole batch; nil at the end, where `cutOffTail` tells whether it was a clean one.
+    /// Returns the next complete batch, or nil at the end. Check `cutOffTail` for a trailing partial batch.
     @inlinable
     public mutating func next() throws(RecordBatchError) -> RecordBatchView? {
         guard cursor < bytes.count else { return nil }

@@ -2,24 +2,24 @@ public import Bytes
 public import Compression
 public import Model
 
-/// One whole batch inside a shared block, with its header read and checked once.
+/// A zero-copy view of one complete record batch in a shared buffer. Its header is decoded and validated once.
 ///
-/// A view copies nothing. Stamping writes through to the block, so it is for the owner of a
-/// request frame before the bytes are handed on (`SharedBytes.overwrite`).
+/// The `stamp` methods modify the buffer in place. Only the owner of a request frame may call them, before it shares
+/// the bytes (see `SharedBytes.overwrite`).
 @frozen
 public struct RecordBatchView: Sendable {
-    /// The batch, header included and nothing after it.
+    /// The bytes of exactly this batch, including its header.
     public let bytes: SharedBytes
-    /// Its fields.
+    /// The decoded header.
     public private(set) var header: RecordBatchHeader {
         @inlinable get { fields }
         set { fields = newValue }
     }
     @usableFromInline var fields: RecordBatchHeader
 
-    /// The batch that begins at `index`. Throws `truncated` if not all of it is there.
+    /// Creates a view of the batch that starts at `index`. Throws `truncated` if the batch is incomplete.
     ///
-    /// The checksum is not looked at: see `isCRCValid`.
+    /// This does not verify the CRC. See `isCRCValid`.
     @inlinable
     public init(_ bytes: SharedBytes, at index: Int = 0) throws(RecordBatchError) {
         fields = try RecordBatchHeader(bytes, at: index)
@@ -30,19 +30,19 @@ public struct RecordBatchView: Sendable {
         self.bytes = bytes[index..<index + fields.sizeInBytes]
     }
 
-    /// Everything after the header, packed as `compression` says.
+    /// The bytes after the header, compressed with `compression`.
     @inlinable public var payload: SharedBytes { bytes.suffix(from: RecordBatchHeader.size) }
 
-    /// The checksum of the bytes as they are. Reads the whole batch.
+    /// Computes the CRC of the current bytes. Reads the whole batch.
     @inlinable
     public func computedCRC() -> UInt32 {
         bytes.crc32c(RecordBatchHeader.At.attributes..<bytes.count)
     }
 
-    /// Whether the bytes are those that were checksummed. Reads the whole batch.
+    /// Returns true if the stored CRC matches the data. Reads the whole batch.
     @inlinable public func isCRCValid() -> Bool { computedCRC() == fields.crc }
 
-    /// Throws unless the bytes are those that were checksummed.
+    /// Throws `crcMismatch` unless the stored CRC matches the data.
     @inlinable
     public func checkCRC() throws(RecordBatchError) {
         let computed = computedCRC()
@@ -79,7 +79,7 @@ extension RecordBatchView {
 }
 
 extension RecordBatchView {
-    /// Gives the batch its place in the log. The checksum does not cover it.
+    /// Sets the base offset in place. The CRC does not cover this field.
     @inlinable
     public mutating func stamp(baseOffset: Offset) {
         precondition(baseOffset >= .zero, "a place in a log")
@@ -89,7 +89,7 @@ extension RecordBatchView {
         bytes.overwrite(baseOffset.rawValue, at: RecordBatchHeader.At.baseOffset)
     }
 
-    /// Marks which leadership appended the batch. The checksum does not cover it.
+    /// Sets the partition leader epoch in place. The CRC does not cover this field.
     @inlinable
     public mutating func stamp(partitionLeaderEpoch: LeaderEpoch) {
         fields.partitionLeaderEpoch = partitionLeaderEpoch
@@ -97,7 +97,7 @@ extension RecordBatchView {
             partitionLeaderEpoch.rawValue, at: RecordBatchHeader.At.partitionLeaderEpoch)
     }
 
-    /// Sets clock and largest timestamp, and the checksum, which covers them, if either changed.
+    /// Sets the timestamp type and the maximum timestamp in place, and recomputes the CRC if either changed.
     @inlinable
     public mutating func stamp(timestampType: TimestampType, maxTimestamp: Timestamp) {
         guard fields.timestampType != timestampType || fields.maxTimestamp != maxTimestamp else {

@@ -2,10 +2,9 @@ public import Bytes
 internal import Compression
 internal import Model
 
-/// The records of one batch, one after the other, unpacked once.
+/// An iterator over the records of one batch, which it decompresses once.
 ///
-/// Offsets rise within the batch's range; compaction may have left gaps. Anything else is an
-/// error, and after an error the cursor has nothing more to say.
+/// Offsets must ascend within the batch's range, but may have gaps from compaction. After an error, `next` returns nil.
 public struct RecordCursor {
     private let header: RecordBatchHeader
     private let unpacked: SharedBytes
@@ -14,7 +13,7 @@ public struct RecordCursor {
     private var lastDelta: Int32 = -1
     private var hasEnded = false
 
-    /// - Parameter limit: bytes that the records may take unpacked.
+    /// - Parameter limit: the maximum decompressed size in bytes.
     init(_ batch: RecordBatchView, limit: Int) throws(RecordBatchError) {
         header = batch.header
         unpacked = try batch.unpacked(limit: limit)
@@ -56,8 +55,8 @@ public struct RecordCursor {
         count < 0 ? nil : unpacked[start..<start + count]
     }
 
-    /// The sum wraps, as the difference did: compaction gives a batch another base time, which may be far from that
-    /// of a record.
+    /// Computes a record's timestamp. The addition wraps like the builder's subtraction, because compaction can set a
+    /// base timestamp that is arbitrarily far from the record's.
     private func timestamp(_ delta: Int64) -> Timestamp {
         switch header.timestampType {
         case .logAppendTime: header.maxTimestamp
@@ -71,19 +70,19 @@ public struct RecordCursor {
 }
 
 extension RecordBatchView {
-    /// Bytes that the records of one batch may take unpacked, unless the caller says otherwise.
+    /// The default limit in bytes for the decompressed records of one batch.
     public static let unpackedMax = 256 << 20
 
-    /// The records. Unpacks them if they are packed, which takes memory up to `limit`.
+    /// Returns an iterator over the records. Decompressing them allocates up to `limit` bytes.
     public func records(
         limit: Int = unpackedMax
     ) throws(RecordBatchError) -> RecordCursor {
         try RecordCursor(self, limit: limit)
     }
 
-    /// The bytes of the records as they are when no codec is set.
+    /// Returns the decompressed bytes of the records.
     public func unpacked(limit: Int = unpackedMax) throws(RecordBatchError) -> SharedBytes {
-        // Compaction may leave a batch without records, which has nothing to unpack either.
+        // Compaction can leave an empty batch, which has no payload to decompress.
         if payload.isEmpty, recordCount == 0 { return payload }
         do {
             return try compression.decompress(payload, limit: limit)

@@ -1,6 +1,6 @@
 internal import Bytes
 
-/// Where the parts of one record lie: everything that can be known without taking memory.
+/// The scalar fields of one record and the positions of its key, value and headers, parsed without allocating.
 struct RecordFields {
     var attributes: Int8 = 0
     var timestampDelta: Int64 = 0
@@ -13,15 +13,15 @@ struct RecordFields {
     var valueStart = 0
     var headerCount = 0
     var headersStart = 0
-    /// Bytes with the length field.
+    /// The size of the record in bytes, including its length field.
     var sizeInBytes = 0
 
-    /// The least a record takes behind its length: attributes, two deltas, two lengths, a count.
+    /// The minimum size of a record after its length field: attributes, two deltas, two lengths and the header count.
     static let bodyMin = 6
 
-    /// Reads one record at the reader's place and leaves the reader behind it.
+    /// Parses the record at the reader's position and advances the reader past it.
     ///
-    /// Every length is checked, and that they add up to the record's own.
+    /// Validates every length, and checks that the fields add up to the record's length.
     @inline(__always)
     init(_ reader: inout ByteReader) throws(DecodeError) {
         let start = reader.position
@@ -51,7 +51,7 @@ struct RecordFields {
         sizeInBytes = end - start
     }
 
-    /// Passes over a length and that many bytes; answers the length.
+    /// Skips a length-prefixed field and returns its length.
     @inline(__always)
     static func skipBytes(
         _ reader: inout ByteReader, countMin: Int
@@ -64,7 +64,7 @@ struct RecordFields {
 }
 
 extension RecordFault {
-    /// What a reader's complaint means for a record.
+    /// Maps a decoding error to the corresponding record error.
     init(_ error: DecodeError) {
         switch error {
         case .truncated: self = .truncated

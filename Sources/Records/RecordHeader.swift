@@ -2,7 +2,7 @@ public import Bytes
 
 /// A key and a value that an application attached to a record (KIP-82). Keys may repeat.
 public struct RecordHeader: Hashable, Sendable {
-    /// UTF-8 by agreement; a broker does not look.
+    /// The key, which is UTF-8 by convention. The broker does not validate it.
     public let key: SharedBytes
     public let value: SharedBytes?
 
@@ -11,21 +11,21 @@ public struct RecordHeader: Hashable, Sendable {
         self.value = value
     }
 
-    /// A header with a key made of text.
+    /// Creates a header with a string key.
     public init(_ key: String, value: SharedBytes?) {
         self.init(key: SharedBytes(utf8: key), value: value)
     }
 }
 
 extension RecordHeader {
-    /// Reads one header as it lies in a record.
+    /// Decodes one header of a record.
     init(from reader: inout ByteReader) throws(DecodeError) {
         let key = try reader.bytes(Int(try reader.varint()))
         let count = Int(try reader.varint())
         self.init(key: key, value: count < 0 ? nil : try reader.bytes(count))
     }
 
-    /// Headers as they lie in a record, behind their count.
+    /// Encodes headers in the record format, without the leading count.
     static func encoded(_ headers: [RecordHeader]) -> SharedBytes {
         guard !headers.isEmpty else { return .empty }
         var writer = ByteWriter(capacity: headers.count * 16)

@@ -1,21 +1,21 @@
 public import Model
 
-/// Why one record of a batch was refused (KIP-467). The whole batch is refused with it.
+/// The reason why one record failed validation (KIP-467). One invalid record causes the whole batch to be rejected.
 public struct RecordRejection: Hashable, Sendable {
     public enum Reason: Hashable, Sendable {
-        /// The topic is compacted, which goes by keys.
+        /// The record has no key, which a compacted topic requires.
         case missingKey
-        /// Its time is too far from the leader's clock.
+        /// The record's timestamp is too far from the leader's clock.
         case timestampOutOfRange(Timestamp, allowed: ClosedRange<Timestamp>)
-        /// The producer claims the leader's clock.
+        /// The producer set the timestamp type to `LogAppendTime`.
         case appendTimeFromProducer
     }
 
-    /// Which record, counted from 0.
+    /// The zero-based index of the record in its batch.
     public let index: Int32
     public let reason: Reason
 
-    /// What the producer is told about the record.
+    /// The record's error message in the Produce response.
     public var message: String {
         switch reason {
         case .missingKey:
@@ -28,7 +28,7 @@ public struct RecordRejection: Hashable, Sendable {
         }
     }
 
-    /// The record's share in the error code of the batch.
+    /// True for a timestamp error, which makes the batch's error code INVALID_TIMESTAMP instead of INVALID_RECORD.
     public var isAboutTime: Bool {
         switch reason {
         case .missingKey: false

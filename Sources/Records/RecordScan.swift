@@ -1,8 +1,7 @@
 internal import Bytes
 internal import Model
 
-/// One pass over the unpacked records of a producer's batch. Takes no memory unless a record is
-/// refused.
+/// A single validation pass over the decompressed records of a produced batch. It allocates only for invalid records.
 struct RecordScan {
     private(set) var maxTimestamp = Timestamp.none
     private(set) var maxTimestampOffsetDelta: Int32 = 0
@@ -12,7 +11,7 @@ struct RecordScan {
 
     private let header: RecordBatchHeader
     private let isCompacted: Bool
-    /// Nil where records carry the leader's time.
+    /// The allowed timestamp range, or nil if the topic uses `LogAppendTime`.
     private let allowed: ClosedRange<Timestamp>?
 
     init(_ header: RecordBatchHeader, rules: BatchRules, now: Timestamp) {
@@ -31,8 +30,7 @@ struct RecordScan {
 
     /// Checks every record: its lengths, and the topic's rules for keys and timestamps.
     ///
-    /// Stops at the first record that is malformed, or when `BatchValidator.rejectionsMax` were
-    /// refused.
+    /// Stops at the first malformed record, or after `BatchValidator.rejectionsMax` rejections.
     mutating func run(over records: SharedBytes) throws(RecordBatchError) {
         var reader = ByteReader(records)
         for index in 0..<header.recordCount {
@@ -68,7 +66,7 @@ struct RecordScan {
             maxTimestampOffsetDelta = index
         }
         if let allowed {
-            // A record without a time is never too early or too late.
+            // A record without a timestamp is exempt from the range check.
             if !allowed.contains(time), time != .none {
                 reject(index, .timestampOutOfRange(time, allowed: allowed))
             }
@@ -78,7 +76,7 @@ struct RecordScan {
     }
 
     private mutating func reject(_ index: Int32, _ reason: RecordRejection.Reason) {
-        // One reason per record, as in the answer to the producer.
+        // The Produce response has at most one error per record.
         guard rejections.last?.index != index else { return }
         rejections.append(RecordRejection(index: index, reason: reason))
     }

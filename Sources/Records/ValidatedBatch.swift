@@ -1,16 +1,15 @@
 public import Model
 
-/// A producer's batch that a leader may append, and what the leader learnt while checking it.
+/// A produced batch that passed validation, with the values that validation computed.
 public struct ValidatedBatch: Sendable {
-    /// The batch as it is to be kept, lacking only its base offset and its leader epoch: stamp
-    /// them.
+    /// The batch to append. The caller must still set its base offset and leader epoch.
     public var batch: RecordBatchView
-    /// The largest timestamp of the records, or the append time; -1 if no record bears one.
+    /// The largest record timestamp or the log append time, or -1 if no record has a timestamp.
     public let maxTimestamp: Timestamp
-    /// How far behind the base offset the first record with that timestamp lies.
+    /// The offset delta of the first record with `maxTimestamp`.
     public let maxTimestampOffsetDelta: Int32
-    /// Bytes of the records while they were unpacked; 0 if they came unpacked.
+    /// The decompressed size of the records in bytes, or 0 if the batch was not compressed.
     public let unpackedBytes: Int
-    /// Whether the batch was written anew in the topic's codec.
+    /// True if the batch was recompressed with the topic's codec.
     public let isRepacked: Bool
 }

@@ -1,20 +1,20 @@
 internal import Model
 
-/// How far one follower is, as its fetches tell the leader.
+/// The leader's view of one follower's replication progress, derived from its fetches (Kafka's `ReplicaState`).
 struct FollowerProgress: Equatable, Sendable {
     let id: BrokerID
     /// Epoch of the broker that fetched last (KIP-903); nil before its first fetch.
     private(set) var brokerEpoch: BrokerEpoch?
-    /// Its last fetch offset in this leadership; nil before its first fetch.
+    /// The follower's last fetch offset in this leader epoch, or nil before its first fetch.
     private(set) var acknowledgedEnd: Offset?
-    /// The last time at which it held everything the leader had at that time.
+    /// The last time at which the follower was caught up with the leader's log end offset.
     private(set) var caughtUpAt: Instant
     private var lastFetchAt: Instant
     private var leaderEndAtLastFetch: Offset = .zero
-    /// Where its log begins; `.none` before its first fetch.
+    /// The follower's log start offset, or `.none` before its first fetch.
     var logStart = Offset.none
 
-    /// A follower gets the whole of the allowed lag to send its first fetch.
+    /// Starts as caught up, so that the follower has the full maximum lag time to send its first fetch.
     init(id: BrokerID, now: Instant) {
         self.id = id
         caughtUpAt = now
@@ -27,7 +27,8 @@ struct FollowerProgress: Equatable, Sendable {
         if offset >= leaderEnd {
             caughtUpAt = max(caughtUpAt, now)
         } else if acknowledgedEnd != nil, offset >= leaderEndAtLastFetch {
-            // It has now what the leader had when it fetched before: it was caught up then.
+            // The follower has reached the leader's end offset as of its previous fetch, so it was caught up at that
+            // time.
             caughtUpAt = max(caughtUpAt, lastFetchAt)
         }
         acknowledgedEnd = offset

@@ -1,22 +1,25 @@
 public import Model
 
-/// What a follower knows and decides: whom it fetches from, what it may show, where it must cut its log.
+/// The state machine of a follower replica. It tracks the leader, the fetch offset and the high watermark, and decides
+/// where to truncate the log.
 ///
-/// A follower fetches from its acknowledged end only: the fetch offset is its promise that everything below
-/// is on its disk, so it moves when the sync has ended, not when the write has. Its log is repaired by
-/// epochs (KIP-595): the leader compares (last fetched epoch, fetch offset) with its history and answers
-/// with the point up to which both may agree; the follower cuts there and fetches again.
+/// The fetch offset acknowledges that all records below it are on the follower's disk. It therefore advances when the
+/// sync completes, not when the write does.
 ///
-/// Invariant: the high watermark never passes the log end and falls only when a truncation cuts below it,
-/// which only an unclean election can cause.
+/// Divergence is resolved with leader epochs (KIP-595). The leader compares the last fetched epoch and the fetch offset
+/// with its own log, and responds with the offset up to which the logs may match. The follower truncates to that offset
+/// and fetches again.
+///
+/// Invariant: the high watermark never exceeds the log end offset. It decreases only if the log is truncated below it,
+/// which only an unclean leader election can cause.
 public struct FollowerReplica: Sendable {
     public let leader: BrokerID
     public let leaderEpoch: LeaderEpoch
     public private(set) var partitionEpoch: PartitionEpoch
     public private(set) var highWatermark: Offset
-    /// Where the own log ends, written but perhaps not synced.
+    /// The local log end offset, including records that are not synced yet.
     public private(set) var logEnd: Offset
-    /// What may be promised: the next fetch offset.
+    /// The offset below which records may be acknowledged to the leader. It is the next fetch offset.
     public private(set) var acknowledgedEnd: Offset
 
     public init(
@@ -31,19 +34,19 @@ public struct FollowerReplica: Sendable {
         self.highWatermark = min(highWatermark, logEnd)
     }
 
-    /// Records from the leader were written; the log ends at `end`.
+    /// Records that fetched batches were appended up to `end`.
     public mutating func appended(upTo end: Offset) {
         precondition(end >= logEnd, "an append extends the log")
         logEnd = end
     }
 
-    /// Records below `end` may be promised.
+    /// Records that the log below `end` may be acknowledged to the leader.
     public mutating func acknowledged(upTo end: Offset) {
         precondition(end <= logEnd, "only what was written is acknowledged")
         acknowledgedEnd = max(acknowledgedEnd, end)
     }
 
-    /// The leader told its high watermark: the own one is at most what the own log holds. True if it moved.
+    /// Applies the leader's high watermark, capped at the local log end offset. Returns true if the local one advanced.
     public mutating func leaderHighWatermark(_ told: Offset) -> Bool {
         let next = min(told, logEnd)
         guard next > highWatermark else { return false }
@@ -51,22 +54,22 @@ public struct FollowerReplica: Sendable {
         return true
     }
 
-    /// Where to cut when the leader tells that histories differ after `(epoch, endOffset)`.
+    /// Returns the truncation offset after the leader has reported divergence at `divergingEpoch` and `leaderEnd`.
     ///
-    /// `ownEnd` is where the own log ends that epoch or, if it has never seen it, the largest epoch below
-    /// it. Each round cuts at least one epoch or finds the common point, so the exchange ends (KIP-279).
+    /// `ownEpoch` is the largest local epoch at or below `divergingEpoch`, and `ownEnd` is its end offset. Each round
+    /// either removes at least one epoch or finds the common offset, so the exchange terminates (KIP-279).
     public func truncationPoint(
         divergingEpoch: LeaderEpoch, leaderEnd: Offset, ownEpoch: LeaderEpoch, ownEnd: Offset
     ) -> Offset {
-        // Epoch unknown below: nothing of the own log can be told to agree up to here.
+        // The local log has no matching epoch, so only the leader's end offset is available.
         guard ownEnd != .none else { return min(leaderEnd, logEnd) }
-        // The own log knows that very epoch: it agrees up to the shorter of both ends. If only an older
-        // one is known, everything after the older one's end differs.
+        // If the local log has the same epoch, the logs match up to the lower of its two end offsets. If it has only an
+        // older epoch, everything after that epoch has diverged.
         return ownEpoch == divergingEpoch
             ? min(leaderEnd, ownEnd, logEnd) : min(ownEnd, logEnd)
     }
 
-    /// The log was cut to end at `end`.
+    /// Records that the log was truncated to `end`.
     public mutating func truncated(to end: Offset) {
         precondition(end <= logEnd, "a truncation shortens the log")
         logEnd = end
@@ -74,8 +77,8 @@ public struct FollowerReplica: Sendable {
         highWatermark = min(highWatermark, end)
     }
 
-    /// The log was emptied to begin at `offset`, because the leader no longer has what lies before it. That it does so
-    /// may have to be synced, too.
+    /// Records that the log was emptied and restarts at `offset`, because the leader has deleted the earlier records.
+    /// `acknowledgedEnd` is lower than `offset` if the new start has not been synced yet.
     public mutating func restarted(at offset: Offset, acknowledgedEnd: Offset) {
         precondition(acknowledgedEnd <= offset, "acknowledged is at most what was written")
         logEnd = offset
@@ -83,14 +86,15 @@ public struct FollowerReplica: Sendable {
         highWatermark = offset
     }
 
-    /// The log begins at `offset` now: what lies below was committed. True if the high watermark moved.
+    /// Records a new log start offset. All records below it were committed. Returns true if the high watermark
+    /// advanced.
     public mutating func logStartAdvanced(to offset: Offset) -> Bool {
         precondition(offset <= logEnd, "a log begins at or before its end")
         acknowledgedEnd = max(acknowledgedEnd, offset)
         return leaderHighWatermark(offset)
     }
 
-    /// Same leader and epoch, newer state.
+    /// Applies a newer partition state within the same leader epoch.
     public mutating func stateChanged(_ state: AssignedState) {
         precondition(
             state.leaderEpoch == leaderEpoch, "another leadership is another follower state")

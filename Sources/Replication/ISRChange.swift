@@ -1,6 +1,6 @@
 public import Model
 
-/// A member of an ISR that the leader asks for, with the registration it was seen under (KIP-903).
+/// A member of a proposed ISR, with the broker epoch of its last fetch (KIP-903).
 public struct ISRMember: Equatable, Sendable {
     public let id: BrokerID
     /// `.none` for the leader itself, whose epoch the sender fills in, and for brokers that send none.
@@ -12,14 +12,14 @@ public struct ISRMember: Equatable, Sendable {
     }
 }
 
-/// What a leader asks the controller for with AlterPartition (KIP-497).
+/// An ISR change that the leader proposes to the controller with AlterPartition (KIP-497).
 public struct ISRChange: Equatable, Sendable {
     public let leaderEpoch: LeaderEpoch
-    /// The state the change is based on; the controller refuses it if that is no longer the newest.
+    /// The partition epoch on which the change is based. The controller rejects the change if this epoch is stale.
     public let partitionEpoch: PartitionEpoch
-    /// The whole ISR wanted.
+    /// The complete proposed ISR.
     public let members: [ISRMember]
-    /// False asks to end the recovery after an unclean election.
+    /// The proposed leader recovery state. False ends the recovery after an unclean leader election.
     public var isRecovering: Bool
 
     public init(
@@ -33,17 +33,17 @@ public struct ISRChange: Equatable, Sendable {
     }
 }
 
-/// What came of a follower's fetch.
+/// The result of processing a follower's fetch on the leader.
 public enum FollowerFetchOutcome: Equatable, Sendable {
-    /// Taken note of. `change`: an ISR to ask the controller for.
+    /// The fetch was accepted. If `change` is set, the caller must propose it to the controller.
     case recorded(highWatermarkMoved: Bool, change: ISRChange?)
     /// The broker is not a replica of the partition.
     case unknownReplica
-    /// A newer registration of that broker has fetched already.
+    /// The broker has already fetched with a newer broker epoch.
     case staleBroker
 }
 
-/// A partition's state as the controller has it, as far as its replicas care.
+/// The part of the controller's partition state that replicas need.
 public struct AssignedState: Equatable, Sendable {
     /// `.none` when there is no leader.
     public let leader: BrokerID
@@ -65,7 +65,7 @@ public struct AssignedState: Equatable, Sendable {
         self.isRecovering = isRecovering
     }
 
-    /// Before the metadata has told anything.
+    /// The placeholder state before any metadata has arrived.
     public static let unknown = AssignedState(
         leader: .none, leaderEpoch: .none, partitionEpoch: PartitionEpoch(-1), replicas: [],
         inSyncReplicas: [])

@@ -1,58 +1,60 @@
 public import Model
 
-/// What the leader of a partition knows and decides: who is in sync, what is committed.
+/// The state machine of a partition leader, which maintains the ISR and the high watermark (the leader's side of
+/// Kafka's `Partition`).
 ///
-/// Terms. *ISR*: the replicas the controller has agreed to count on. *Maximal ISR*: the ISR and, while a
-/// change is out, the ISR it asks for; the high watermark waits for all of both, because the controller may
-/// already have acted on either (KIP-497). *Leaving*: who was taken out of the ISR by the controller's answer,
-/// which may overtake the metadata; the high watermark waits for them too, until the metadata has told the
-/// same. *Acknowledged end* of a follower: its fetch offset, which is its promise that everything below is on
-/// its disk; of the leader itself: its durable end, or its log end where the topic does not ask for a sync
-/// before the acknowledgement.
+/// Terms:
+/// - *ISR*: the in-sync replicas as confirmed by the controller.
+/// - *Maximal ISR*: the union of the ISR and the proposed ISR of an in-flight change. The high watermark waits for all
+///   its members, because the controller may already have acted on either set (KIP-497).
+/// - *Leaving*: replicas that an AlterPartition response removed from the ISR. The response can arrive before the
+///   metadata update, and the high watermark waits for these replicas until that update arrives.
+/// - *Acknowledged end*: for a follower, its fetch offset, below which all records are on its disk. For the leader, its
+///   durable offset, or its log end offset if the topic does not require a sync before acknowledging.
 ///
 /// Invariants, asserted after every event:
-/// - the high watermark never falls, and never passes the acknowledged end of a member of the maximal ISR;
-/// - the leader is a member of its ISR;
-/// - at most one ISR change is out.
+/// - The high watermark never decreases, and never advances beyond the acknowledged end of a maximal ISR member.
+/// - The leader is a member of its ISR.
+/// - At most one ISR change is in flight.
 ///
-/// Departure from Kafka: the leader's own part of the high watermark is what it has synced, not what it has
-/// written (docs/differences-from-kafka.md).
+/// Unlike in Kafka, the leader counts only its synced records toward the high watermark, not all written ones
+/// (docs/differences-from-kafka.md).
 public struct LeaderReplica: Sendable {
     public let id: BrokerID
-    /// Which leadership this is.
+    /// The leader epoch for which this state is valid.
     public let leaderEpoch: LeaderEpoch
-    /// Log end at the moment this leadership began: followers below it may hold another history.
+    /// The log end offset at the start of this leader epoch. A follower below it may have a divergent log.
     public let epochStart: Offset
 
     /// All replicas as the controller assigned them, in its order.
     public private(set) var replicas: [BrokerID]
-    /// As last agreed by the controller.
+    /// The ISR as last confirmed by the controller.
     public private(set) var inSyncReplicas: [BrokerID]
     public private(set) var partitionEpoch: PartitionEpoch
-    /// After an unclean election the ISR stays the leader alone until it says RECOVERED.
+    /// True after an unclean leader election. The ISR then contains only the leader until it reports RECOVERED.
     public private(set) var isRecovering: Bool
-    /// Members that the controller's answer took out of the ISR, and the metadata not yet. Before that it may have told
-    /// of a higher `min.insync.replicas`, for which the controller keeps them eligible (KIP-966): what was committed
-    /// without them would be lost if one of them led.
+    /// Replicas that an AlterPartition response removed from the ISR, but that the metadata still lists. An earlier
+    /// metadata record may have raised `min.insync.replicas`, in which case the controller keeps them as eligible
+    /// leaders (KIP-966). Records committed without them would be lost if one of them were elected.
     public private(set) var leaving: [BrokerID] = []
-    /// The change that waits for the controller's answer.
+    /// The in-flight ISR change that awaits the controller's response.
     public private(set) var pendingChange: ISRChange?
 
     public private(set) var highWatermark: Offset
-    /// Where the leader's own log ends.
+    /// The leader's log end offset.
     public private(set) var logEnd: Offset
-    /// The leader's own acknowledged end.
+    /// The offset below which the leader's own records count toward the high watermark.
     public private(set) var ownAcknowledgedEnd: Offset
     private var followers: [FollowerProgress]
     /// `min.insync.replicas`.
     public private(set) var minInSync: Int
 
-    /// The start of a leadership.
+    /// Creates the state for a new leader epoch.
     ///
     /// - Parameters:
-    ///   - logEnd: own log end, which becomes `epochStart`.
-    ///   - durableEnd: what of it is synced.
-    ///   - highWatermark: the highest this replica knows of, not above `durableEnd`'s log.
+    ///   - logEnd: the local log end offset, which becomes `epochStart`.
+    ///   - durableEnd: the offset below which the local log is synced.
+    ///   - highWatermark: the highest high watermark that this replica knows. It must not exceed `logEnd`.
     public init(
         id: BrokerID, state: AssignedState, logEnd: Offset, durableEnd: Offset,
         highWatermark: Offset,
@@ -75,20 +77,20 @@ public struct LeaderReplica: Sendable {
         assertInvariants()
     }
 
-    /// Counts what is known at the start: a leader alone in its ISR commits at once what it has synced.
-    /// True if the high watermark moved.
+    /// Computes the initial high watermark. A leader that is the only ISR member commits its synced records
+    /// immediately. Returns true if the high watermark advanced.
     public mutating func begin() -> Bool { advanceHighWatermark() }
 
-    // MARK: Events of the log
+    // MARK: Log events
 
-    /// The leader appended: its log now ends at `end`.
+    /// Records that the leader has appended batches up to `end`.
     public mutating func appended(upTo end: Offset) {
         precondition(end >= logEnd, "a leader's log only grows")
         logEnd = end
     }
 
-    /// The leader's own records below `end` may be counted: synced, or merely written where the topic does
-    /// not ask for more. True if the high watermark moved.
+    /// Counts the leader's own records below `end` toward the high watermark. They are synced, or only written if the
+    /// topic does not require a sync. Returns true if the high watermark advanced.
     public mutating func acknowledgedBySelf(upTo end: Offset) -> Bool {
         precondition(end <= logEnd, "only what was appended is acknowledged")
         guard end > ownAcknowledgedEnd else { return false }
@@ -96,11 +98,12 @@ public struct LeaderReplica: Sendable {
         return advanceHighWatermark()
     }
 
-    // MARK: Events of followers
+    // MARK: Follower events
 
-    /// A follower fetched from `offset`: everything below is on its disk.
+    /// Processes a follower's fetch at `offset`, which acknowledges that all records below it are on the follower's
+    /// disk.
     ///
-    /// `isEligible`: the metadata knows the broker under this epoch as unfenced and not shutting down.
+    /// `isEligible` is true if the metadata lists the broker with this epoch as unfenced and not shutting down.
     public mutating func followerFetched(
         _ follower: BrokerID, brokerEpoch: BrokerEpoch, from offset: Offset, isEligible: Bool,
         now: Instant
@@ -112,7 +115,7 @@ public struct LeaderReplica: Sendable {
         if let known = followers[index].brokerEpoch, brokerEpoch != .none, brokerEpoch < known {
             return .staleBroker
         }
-        // A fetch beyond our end is a follower with another history: it must not count as progress.
+        // A fetch offset beyond the log end means that the follower has diverged, so it does not count as progress.
         guard offset >= .zero, offset <= logEnd else {
             return .recorded(highWatermarkMoved: false, change: nil)
         }
@@ -124,14 +127,14 @@ public struct LeaderReplica: Sendable {
         return .recorded(highWatermarkMoved: moved, change: change)
     }
 
-    /// A follower told where its log begins.
+    /// Records the log start offset that a follower reported.
     public mutating func followerTold(_ follower: BrokerID, logStart: Offset) {
         guard let index = followers.firstIndex(where: { $0.id == follower }) else { return }
         followers[index].logStart = logStart
     }
 
-    /// KIP-497 and KIP-903: a follower may join once it has reached the high watermark and the start of
-    /// this leadership, so that it holds everything that is or may be committed.
+    /// Proposes adding a follower to the ISR once it has reached both the high watermark and the start of this leader
+    /// epoch. It then has every record that is or may be committed (KIP-497, KIP-903).
     private func expansion(for follower: FollowerProgress) -> ISRChange? {
         guard pendingChange == nil, !isRecovering else { return nil }
         guard !inSyncReplicas.contains(follower.id) else { return nil }
@@ -140,8 +143,9 @@ public struct LeaderReplica: Sendable {
         return propose(replicas.filter { inSyncReplicas.contains($0) || $0 == follower.id })
     }
 
-    /// Followers that have not been caught up for `maxLag` leave the ISR; nil if all are well. Called on a
-    /// timer. The change counts only when the controller has agreed.
+    /// Proposes removing the followers that have not been caught up for `maxLag` from the ISR. Returns nil if none is
+    /// lagging or a change is in flight. Called periodically. The change takes effect only when the controller confirms
+    /// it.
     public mutating func shrinkIfLagging(maxLag: Duration, now: Instant) -> ISRChange? {
         defer { assertInvariants() }
         guard pendingChange == nil else { return nil }
@@ -156,8 +160,8 @@ public struct LeaderReplica: Sendable {
         return change
     }
 
-    /// A follower that is behind has told that it has no room: it leaves the ISR at once if enough are left, for
-    /// whatever is written would wait for it. Nil if it stays.
+    /// Proposes the immediate removal of a lagging follower whose disk is full, because every write would wait for it.
+    /// Returns nil if it must stay, for example because the ISR would fall below `min.insync.replicas`.
     public mutating func followerIsFull(_ follower: BrokerID) -> ISRChange? {
         defer { assertInvariants() }
         guard pendingChange == nil, inSyncReplicas.contains(follower) else { return nil }
@@ -169,7 +173,7 @@ public struct LeaderReplica: Sendable {
         return change
     }
 
-    /// After an unclean election, once the log is whole: ask for the state RECOVERED.
+    /// Proposes the leader recovery state RECOVERED, once the log has been recovered after an unclean leader election.
     public mutating func recoveryFinished() -> ISRChange? {
         defer { assertInvariants() }
         guard isRecovering, pendingChange == nil else { return nil }
@@ -179,8 +183,9 @@ public struct LeaderReplica: Sendable {
         return change
     }
 
-    /// Stands down in favour of `successor`, a member of the ISR: asks for the ISR without this replica, which
-    /// comes back as a follower. Nil if another change is out. The leadership goes on until the controller has agreed.
+    /// Proposes an ISR without this replica, to transfer leadership to the ISR member `successor`. This replica stays
+    /// the leader until the controller confirms, and then rejoins as a follower. Returns nil if another change is in
+    /// flight.
     public mutating func handOver(to successor: BrokerID) -> ISRChange? {
         defer { assertInvariants() }
         guard pendingChange == nil, !isRecovering else { return nil }
@@ -201,19 +206,21 @@ public struct LeaderReplica: Sendable {
             isRecovering: isRecovering)
     }
 
-    // MARK: Events of the controller
+    // MARK: Controller events
 
-    /// The controller refused the change, or could not be asked. A later event may propose again.
+    /// Clears a change that the controller rejected or that could not be sent. A later event may propose it again.
     public mutating func changeFailed(_ change: ISRChange) {
         guard pendingChange == change else { return }
         pendingChange = nil
     }
 
-    /// The partition's state as the controller now has it, in the same leadership. True if the high
-    /// watermark moved. An older state than the one known is ignored; of the same one only the replica list is
-    /// taken, which the answer to an ISR change does not tell.
+    /// Applies the controller's partition state within the same leader epoch. Returns true if the high watermark
+    /// advanced.
     ///
-    /// - Parameter isAnswer: the answer to an ISR change says so, not the metadata.
+    /// A state with an older partition epoch is ignored. For the current partition epoch only the replica list is
+    /// applied, because an AlterPartition response does not include it.
+    ///
+    /// - Parameter isAnswer: true if the state comes from an AlterPartition response, false if from the metadata log.
     public mutating func stateChanged(
         _ state: AssignedState, isAnswer: Bool = false, now: Instant
     ) -> Bool {
@@ -251,11 +258,11 @@ public struct LeaderReplica: Sendable {
     /// Whether acks=all may be accepted now.
     public var hasEnoughInSync: Bool { inSyncReplicas.count >= effectiveMinInSync }
 
-    /// `min.insync.replicas`, but never more than there are replicas.
+    /// `min.insync.replicas`, capped at the number of replicas.
     public var effectiveMinInSync: Int { min(minInSync, replicas.count) }
 
-    /// Whether the high watermark has reached this leadership's start: before that, what it says about the
-    /// end of the log may be older than what a former leader said (KIP-207).
+    /// True once the high watermark has reached the start of this leader epoch. Until then it may be lower than the one
+    /// that the previous leader reported to clients (KIP-207).
     public var isHighWatermarkCurrent: Bool { highWatermark >= epochStart }
 
     /// True if the leader's own log alone determines the high watermark: no follower is in the maximal ISR or leaving
@@ -264,19 +271,20 @@ public struct LeaderReplica: Sendable {
         hasEnoughInSync && !followers.contains { inMaximalISR($0.id) || leaving.contains($0.id) }
     }
 
-    /// Where a follower's log ends as far as known, for lag metrics.
+    /// Returns a follower's last fetch offset, or nil if it is unknown. Used for lag metrics.
     public func acknowledgedEnd(of follower: BrokerID) -> Offset? {
         followers.first { $0.id == follower }?.acknowledgedEnd
     }
 
-    /// The lowest start of a log among the leader's `own` and those of followers that are up; `.none` while one
-    /// of them has not told its own (KIP-107).
+    /// Returns the lowest log start offset among the leader (`own`) and the live followers. Returns `.none` while any
+    /// of those followers has not reported its offset (KIP-107).
     public func lowestLogStart(own: Offset, isUp: (BrokerID) -> Bool) -> Offset {
         followers.filter { isUp($0.id) }.reduce(own) { min($0, $1.logStart) }
     }
 
-    /// The follower that a consumer shall read `offset` from, of those that are near it: the one that holds
-    /// most, then the one that was caught up last. Nil if none of them holds it (KIP-392).
+    /// Selects the preferred read replica for a consumer (KIP-392). Among the followers in the consumer's rack that
+    /// have `offset`, it prefers the highest end offset, then the most recently caught up. Returns nil if there is
+    /// none.
     public func nearReplica(holding offset: Offset, isNear: (BrokerID) -> Bool) -> BrokerID? {
         let holders = followers.filter { follower in
             guard let end = follower.acknowledgedEnd else { return false }
@@ -294,8 +302,7 @@ public struct LeaderReplica: Sendable {
             || (pendingChange?.members.contains { $0.id == replica } ?? false)
     }
 
-    /// Lowest acknowledged end in the maximal ISR and among those that leave it; nil while one of them has not fetched
-    /// yet.
+    /// The lowest acknowledged end among the maximal ISR and `leaving`, or nil while any of them has not fetched yet.
     private var lowestAcknowledgedEnd: Offset? {
         var lowest = ownAcknowledgedEnd
         for follower in followers where inMaximalISR(follower.id) || leaving.contains(follower.id) {
@@ -306,7 +313,8 @@ public struct LeaderReplica: Sendable {
     }
 
     private mutating func advanceHighWatermark() -> Bool {
-        // KIP-966: below min ISR nothing more is committed, which keeps eligible leaders complete.
+        // KIP-966: the high watermark does not advance below min ISR, so eligible leader replicas have all committed
+        // records.
         guard hasEnoughInSync else { return false }
         guard let lowest = lowestAcknowledgedEnd, lowest > highWatermark else { return false }
         highWatermark = lowest

@@ -1,63 +1,64 @@
 public import Model
 
-/// Until when a broker may believe that what it led it still leads, so that its own word is worth something
-/// (`acks=1`).
+/// The lease during which a broker may assume that it still leads its partitions, and may therefore acknowledge writes
+/// on its own (`acks=1`).
 ///
-/// Nobody else leads before the controller has fenced this broker. So the lease must end before the first
-/// moment at which any controller may do so, by what this broker can know:
+/// No other broker becomes leader before the controller fences this one. The lease must therefore expire before the
+/// earliest time at which any controller could fence it, given the events that this broker can observe:
 ///
-/// - *An answered heartbeat* gives a lease of `leaseMax`, counted from when the heartbeat was **sent**. A
-///   controller that answers has not fenced; its own patience is the session. It may have been deposed without
-///   knowing: then its voters have heard nothing of it for the quorum's fetch timeout, after `idleMax` at the
-///   latest it waits for a commit that does not come and answers no more, and its successor waits
-///   `activationGrace` for this broker. `leaseMax` is what these leave. One that resigned has a successor at once,
-///   which waits until nothing that it answered is worth anything. One whose disk takes no record answers only
-///   while a majority fetches from it.
-/// - *The heartbeat connection broke*: if the controller saw it too, it fences `connectionGrace` later. If it broke
-///   there and not here, the controller waits for the end of what the last heartbeat that it heard is worth.
-/// - *The controller's process is gone* (its port refuses): only a new one can fence, `activationGrace` after
-///   its election.
-/// - *Another controller is, or will be, active*: it fences `activationGrace` after it became active.
-/// - *Fenced, or the registration is lost*: somebody else may lead already.
+/// - *A heartbeat response* grants a lease of `leaseMax`, measured from when the heartbeat was **sent**. A controller
+///   that responds has not fenced the broker, and waits for the session timeout before it does.
+///   - The controller may have been deposed without knowing it. In that case its voters have had no contact with it for
+///     the quorum fetch timeout. It stops responding after at most `idleMax`, because it waits for a commit that never
+///     completes. Its successor waits `activationGrace` for this broker. `leaseMax` is derived from these times.
+///   - A controller that resigned is replaced immediately, and its successor waits until all its leases have expired.
+///   - A controller whose disk accepts no writes responds only while a majority fetches from it.
+/// - *The heartbeat connection failed.* If the controller also saw the disconnect, it fences the broker after
+///   `connectionGrace`. If only the controller saw it, the controller waits until the lease for the last heartbeat that
+///   it received has expired.
+/// - *The controller process is down* (connection refused). Only a new controller can fence the broker,
+///   `activationGrace` after its election.
+/// - *Another controller is or will be active.* It fences the broker `activationGrace` after it becomes active.
+/// - *The broker is fenced or has lost its registration.* Another broker may already be the leader.
 ///
-/// Each of them only shortens; an answered heartbeat alone extends. See
-/// `docs/decisions/0010-a-lease-ends-before-anybody-may-fence.md`, which also names what is not covered.
+/// Only a heartbeat response grants more time; the other events can only reduce that grant. See
+/// `docs/decisions/0010-a-lease-ends-before-anybody-may-fence.md`, which also lists the cases that are not covered.
 public struct LeadershipLease: Hashable, Sendable {
-    /// The times a lease is made of. The graces are those of the controller (`ControllerSettings`).
+    /// The timeouts that determine the lease. The grace periods must match the controller's (`ControllerSettings`).
     public struct Terms: Hashable, Sendable {
-        /// What an answered heartbeat is worth.
+        /// The lease duration that a heartbeat response grants.
         public let leaseMax: Duration
         let connectionGrace: Duration
         let activationGrace: Duration
         let heartbeatInterval: Duration
 
         /// - Parameters:
-        ///   - longest: what a controller may count on after which no answered heartbeat is worth anything.
-        ///   - idleMax: how long a controller answers without having committed anything.
+        ///   - longest: the time after which a controller may assume that every granted lease has expired.
+        ///   - idleMax: how long a controller keeps responding without committing a record.
         public init(
             longest: Duration, quorumFetchTimeout: Duration, idleMax: Duration,
             heartbeatInterval: Duration, connectionGrace: Duration, activationGrace: Duration
         ) {
             let successor = quorumFetchTimeout + activationGrace - idleMax
-            // Shorter than two heartbeats no lease would hold.
+            // A lease shorter than two heartbeat intervals would keep expiring between renewals.
             leaseMax = max(min(longest, successor), heartbeatInterval * 2)
             self.connectionGrace = connectionGrace
             self.activationGrace = activationGrace
             self.heartbeatInterval = heartbeatInterval
         }
 
-        /// Half of the controller's grace: as much again is left for the break to be seen here later than
-        /// there.
+        /// The lease time left after a disconnect: half of the controller's grace period. The other half allows for
+        /// this broker detecting the disconnect later than the controller.
         var afterBreak: Duration { connectionGrace / 2 }
 
-        /// What is left of a new controller's grace when this broker hears of the change one heartbeat late.
+        /// The part of a new controller's grace period that remains if this broker learns of it one heartbeat late.
         var afterChange: Duration { max(activationGrace - heartbeatInterval, .zero) }
     }
 
     private let terms: Terms
-    /// What the last answered heartbeat gave, whatever happened since.
+    /// The expiry granted by the last heartbeat response, before any reduction for a disconnect.
     private var granted = Instant.zero
-    /// When the connection broke that is not replaced yet.
+    /// The time at which the heartbeat connection failed, or nil if a heartbeat has succeeded since.
     private var brokenAt: Instant?
     /// When the lease ends.
     public private(set) var expiry = Instant.zero
@@ -71,7 +72,7 @@ public struct LeadershipLease: Hashable, Sendable {
 
     public init(_ terms: Terms) { self.terms = terms }
 
-    /// A heartbeat sent at `sentAt` was answered, and this broker is not fenced.
+    /// Extends the lease after a response to the heartbeat sent at `sentAt` has confirmed that the broker is unfenced.
     public mutating func heartbeatAnswered(sentAt: Instant) {
         brokenAt = nil
         granted = max(granted, sentAt + terms.leaseMax)
@@ -84,34 +85,35 @@ public struct LeadershipLease: Hashable, Sendable {
         renewalDeadline = now + min(latency * 3, Self.renewalWaitMax)
     }
 
-    /// The connection of heartbeats ended.
+    /// Shortens the lease because the heartbeat connection was closed.
     public mutating func connectionLost(at now: Instant) {
         guard brokenAt == nil else { return }
         brokenAt = now
         shorten(to: now + terms.afterBreak)
     }
 
-    /// Instead of a new connection the controller's machine refused: nothing listens there any more.
+    /// Restores part of the lease because the reconnect was refused. The controller is down and cannot fence the
+    /// broker.
     public mutating func controllerGone() {
         guard let brokenAt else { return }
         expiry = min(granted, max(expiry, brokenAt + terms.activationGrace))
     }
 
-    /// Another controller is active or about to be.
+    /// Shortens the lease because another controller is active or about to be.
     public mutating func controllerChanged(at now: Instant) {
-        // What was granted by the former one is not worth more than this again.
+        // Cap the previous controller's grant too, so that `controllerGone` cannot restore it.
         granted = min(granted, now + terms.afterChange)
         shorten(to: granted)
     }
 
-    /// The controller does not count on this broker.
+    /// Ends the lease immediately, because the broker is fenced or has lost its registration.
     public mutating func lost() {
         granted = .zero
         expiry = .zero
         renewalDeadline = .zero
     }
 
-    /// Whether this broker's word is worth something.
+    /// Returns true if the lease has not expired at `now`.
     public func isHeld(at now: Instant) -> Bool { now < expiry }
 
     private mutating func shorten(to end: Instant) { expiry = min(expiry, end) }

@@ -1,11 +1,11 @@
 internal import Bytes
 internal import Model
 
-/// The server's half of OAUTHBEARER (RFC 7628 §3): the client shows a token, and hears what is wrong with it before
-/// he is sent away.
+/// The server side of OAUTHBEARER (RFC 7628 §3). If the client's token is invalid, the server sends an error challenge
+/// and fails the authentication on the client's next message.
 struct BearerServer: Sendable {
     private let rules: TokenRules
-    /// What was wrong.
+    /// The validation failure to throw once the client has acknowledged the error challenge.
     private var refusal: LoginRefusal?
 
     init(_ rules: TokenRules) { self.rules = rules }
@@ -39,7 +39,7 @@ struct BearerServer: Sendable {
         return .proved(identity, answer: .empty)
     }
 
-    /// `n,a=ann,^Aauth=Bearer token^A^A` in its parts. Other pairs than `auth` are extensions, which nobody asks for.
+    /// Parses `n,a=ann,^Aauth=Bearer token^A^A`. Pairs other than `auth` are SASL extensions and are ignored.
     private static func parts(of text: String) -> (authorizationID: String, token: Substring)? {
         let fields = text.split(separator: mark, omittingEmptySubsequences: false)
         guard fields.count >= 4, fields.suffix(2).allSatisfy(\.isEmpty) else { return nil }

@@ -2,10 +2,10 @@ internal import Bytes
 public import Model
 internal import Wire
 
-/// What a client shows of itself, as `sasl.mechanism` and `sasl.jaas.config` say.
+/// A client's SASL credentials, as configured by `sasl.mechanism` and `sasl.jaas.config`.
 public enum ClientCredentials: Hashable, Sendable {
     case plain(user: String, password: String)
-    /// `isToken`: the name is a delegation token's id, and the password its signature (KIP-48).
+    /// If `isToken` is true, the user is a delegation token id and the password is the token's HMAC (KIP-48).
     case scram(ScramMechanism, user: String, password: String, isToken: Bool)
     case token(BearerToken)
 
@@ -17,7 +17,7 @@ public enum ClientCredentials: Hashable, Sendable {
         }
     }
 
-    /// What is missing in the options of a login module.
+    /// An error for a missing or invalid login module option.
     public struct Lack: Error, Hashable, Sendable, CustomStringConvertible {
         public let description: String
 
@@ -25,8 +25,8 @@ public enum ClientCredentials: Hashable, Sendable {
     }
 
     /// - Parameters:
-    ///   - options: of the login module.
-    ///   - token: what was given out for OAUTHBEARER; nil where the options describe an unsigned token.
+    ///   - options: The options of the JAAS login module.
+    ///   - token: The issued OAUTHBEARER token, or nil if the options describe an unsigned token.
     public init(
         _ mechanism: SASLMechanism, options: [Identifier: String], token: String? = nil
     ) throws(Lack) {
@@ -53,11 +53,11 @@ public enum ClientCredentials: Hashable, Sendable {
     }
 }
 
-/// Where a client has its token from.
+/// The source of a client's OAUTHBEARER token.
 public enum BearerToken: Hashable, Sendable {
-    /// Somebody has given it out.
+    /// A token issued by an identity provider.
     case given(String)
-    /// The client writes it itself, for development (KIP-255).
+    /// An unsigned token that the client creates itself, for development only (KIP-255).
     case unsigned(UnsignedToken)
 
     func text(at now: Timestamp) -> String {
@@ -68,7 +68,7 @@ public enum BearerToken: Hashable, Sendable {
     }
 }
 
-/// A token without a signature, described by options named `unsecuredLogin…` as Kafka has them.
+/// An unsigned JWT, configured by Kafka's `unsecuredLogin…` options.
 public struct UnsignedToken: Hashable, Sendable {
     private var texts: [String: String] = [:]
     private var lists: [String: [String]] = [:]
@@ -79,7 +79,7 @@ public struct UnsignedToken: Hashable, Sendable {
             if option.hasPrefix("unsecuredLoginStringClaim_") {
                 texts[String(option.text.dropFirst("unsecuredLoginStringClaim_".count))] = value
             } else if option.hasPrefix("unsecuredLoginListClaim_") {
-                // The first character separates the others.
+                // The value's first character is the list delimiter.
                 let parts = value.first.map { value.dropFirst().split(separator: $0) } ?? []
                 lists[String(option.text.dropFirst("unsecuredLoginListClaim_".count))] =
                     parts.map { String($0) }

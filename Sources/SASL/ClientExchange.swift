@@ -2,20 +2,20 @@ internal import Bytes
 internal import Cryptography
 internal import Model
 
-/// The client's half of one login by a mechanism: what the server says in, what is to be told to it out.
+/// The client side of one SASL exchange. It takes the server's challenges and returns the client's responses.
 struct ClientExchange: Sendable {
     private enum State: Sendable {
-        /// Everything is said: the server has nothing to add.
+        /// The PLAIN credentials were sent, and no challenge is expected.
         case told
         case scramBegun(ScramMechanism, first: ScramClientFirst, password: String)
         case scramProved(serverSignature: SharedBytes)
-        /// What the server has to add is what is wrong with the token.
+        /// The bearer token was sent. A non-empty challenge describes why it was rejected.
         case tokenShown
         case over
     }
 
     private var state: State
-    /// What the client says first.
+    /// The client's initial response.
     let opening: SharedBytes
 
     init(_ credentials: ClientCredentials, nonce: String, now: Timestamp) {
@@ -33,7 +33,7 @@ struct ClientExchange: Sendable {
         }
     }
 
-    /// What is to be answered; nil if both sides are content.
+    /// Returns the response to a server message, or nil if the authentication is complete.
     mutating func received(_ answer: SharedBytes) throws(LoginFailure) -> SharedBytes? {
         switch state {
         case .told:
@@ -53,13 +53,14 @@ struct ClientExchange: Sendable {
             return nil
         case .tokenShown:
             state = .over
-            // An error is acknowledged, and told by the answer to that (RFC 7628 §3.2.3).
+            // Acknowledge an error challenge. The server then reports the failure (RFC 7628 §3.2.3).
             return answer.isEmpty ? nil : [1]
         case .over: throw .malformed
         }
     }
 
-    /// Rounds of hashing that a server may ask for: with fewer it learns too much, with more it keeps the client busy.
+    /// The accepted SCRAM iteration counts. Fewer would help a malicious server crack the password, and more would
+    /// waste the client's CPU time.
     static let iterations = ScramMechanism.iterations.lowerBound...200_000
 
     private static func proof(

@@ -3,14 +3,16 @@ public import Model
 internal import Wire
 internal import WireMessages
 
-/// A client's login on a connection, by Kafka's own requests: SaslHandshake, then SaslAuthenticate until both sides are
-/// content (KIP-43, 152, 368). Whoever has the connection sends the frames, and hands in the answers.
+/// The client's SASL authentication state machine for one connection, like Kafka's `SaslClientAuthenticator`. It
+/// produces a SaslHandshake request, then SaslAuthenticate requests until the exchange completes (KIP-43, 152, 368).
+/// The connection's owner sends the frames and passes in the responses.
 ///
-/// The same is said again on a connection that stands, before the session ends that the server has granted.
+/// Re-authentication repeats the same exchange on the open connection before the session expires.
 public struct ClientLogin: Sendable {
     public enum Step: Hashable, Sendable {
         case send(SharedBytes)
-        /// The client is let in. Nil: for as long as the connection lives.
+        /// The client is authenticated and must re-authenticate after `renewalAfter`. Nil means that the session never
+        /// expires.
         case proved(renewalAfter: Duration?)
     }
 
@@ -19,23 +21,23 @@ public struct ClientLogin: Sendable {
         case authenticating
     }
 
-    /// Of SaslHandshake: since version 1 tokens travel in SaslAuthenticate.
+    /// The SaslHandshake version. From version 1, SASL tokens are carried in SaslAuthenticate requests.
     private static let handshakeVersion: Int16 = 1
-    /// After this share of its length a session is renewed, as with Kafka's client.
+    /// The percentage of the session lifetime after which the client re-authenticates, as in Kafka's client.
     private static let renewalShare = 85
 
     private let mechanism: SASLMechanism
     private let clientID: Identifier
-    /// Of SaslAuthenticate.
+    /// The SaslAuthenticate version.
     private let version: Int16
     private var exchange: ClientExchange
     private var state = State.handshaking
-    /// Of the request whose answer is awaited.
+    /// The correlation id of the request in flight.
     public private(set) var correlationID: Int32 = 0
 
     /// - Parameters:
-    ///   - offered: the versions that the server speaks of SaslAuthenticate; nil for none.
-    ///   - nonce: what makes this login like no other: printable, without commas, and nobody can guess it.
+    ///   - offered: The SaslAuthenticate versions that the server supports, or nil if it supports none.
+    ///   - nonce: A unique, unpredictable string of printable characters without commas.
     public init(
         _ credentials: ClientCredentials, clientID: Identifier, offered: ClosedRange<Int16>?,
         nonce: String, now: Timestamp
@@ -50,14 +52,15 @@ public struct ClientLogin: Sendable {
         exchange = ClientExchange(credentials, nonce: nonce, now: now)
     }
 
-    /// The first frame to send.
+    /// Returns the SaslHandshake request, which is the first frame to send.
     public mutating func begin(correlationID: Int32) throws(LoginFailure) -> SharedBytes {
         var request = SaslHandshakeRequest()
         request.mechanism = mechanism.name
         return try frame(of: request, Self.handshakeVersion, correlationID)
     }
 
-    /// Takes the answer to the last frame, without its length. What is sent next has the given number.
+    /// Handles the response to the last request. `frame` excludes the length prefix, and `correlationID` is used for
+    /// the next request.
     public mutating func received(
         _ frame: SharedBytes, next correlationID: Int32
     ) throws(LoginFailure) -> Step {
@@ -135,7 +138,7 @@ public struct ClientLogin: Sendable {
     }
 }
 
-/// What makes a login like no other.
+/// The generator of nonces for SASL exchanges.
 public enum LoginNonce {
     /// 192 random bits as text.
     public static func make(_ random: () -> UInt64) -> String {

@@ -1,10 +1,10 @@
 public import Model
 
-/// Why a client is not let in. To try again with the same credentials is of no use.
+/// A client's authentication failure. It is not retriable with the same credentials.
 public struct LoginFailure: Error, Hashable, Sendable, CustomStringConvertible {
-    /// What the server answered; `.none` if the client itself has ended it.
+    /// The server's error code, or `.none` if the client aborted the exchange.
     public let code: ErrorCode
-    /// A sentence without any secret.
+    /// The error message. It never contains a secret.
     public let description: String
 
     init(_ code: ErrorCode, _ description: String) {
@@ -12,7 +12,7 @@ public struct LoginFailure: Error, Hashable, Sendable, CustomStringConvertible {
         self.description = description
     }
 
-    /// The client itself ends it.
+    /// Creates a failure that the client detected itself.
     public init(_ description: String) { self.init(.none, description) }
 
     static let malformed = LoginFailure("the server's answer to the login makes no sense")

@@ -2,7 +2,7 @@ internal import Bytes
 internal import Cryptography
 internal import Model
 
-/// The server's half of PLAIN (RFC 4616): one message with name and password.
+/// The server side of SASL/PLAIN (RFC 4616), in which the client sends one message with its user name and password.
 enum PlainServer {
     static func identity(
         in message: SharedBytes, _ passwords: [Identifier: String]
@@ -20,7 +20,7 @@ enum PlainServer {
         guard !password.isEmpty else {
             throw .open("Authentication failed for user \(user): password not specified")
         }
-        // Who is unknown has his password compared too.
+        // Compare a password for unknown users too, so that timing does not reveal which users exist.
         let known = passwords[user]
         let isRight = password.isSame(as: known.map { SharedBytes(utf8: $0) } ?? password)
         guard isRight, known != nil else {

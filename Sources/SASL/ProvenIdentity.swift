@@ -2,13 +2,13 @@ public import Bytes
 public import Cryptography
 public import Model
 
-/// Who somebody has proved to be.
+/// The identity of an authenticated client.
 public struct ProvenIdentity: Hashable, Sendable {
-    /// As `User:ann`.
+    /// The principal, such as `User:ann`.
     public let principal: Identifier
-    /// From then on what he has shown is worth nothing.
+    /// When the client's credential expires, or nil if it does not.
     public let expiry: Timestamp?
-    /// By a delegation token, which gives no right to tokens (KIP-48).
+    /// Whether the client authenticated with a delegation token. Such a client may not manage tokens (KIP-48).
     public let isByToken: Bool
 
     public init(principal: Identifier, expiry: Timestamp? = nil, isByToken: Bool = false) {
@@ -18,11 +18,11 @@ public struct ProvenIdentity: Hashable, Sendable {
     }
 }
 
-/// Why somebody is not let in.
+/// A failed authentication, as seen by the server.
 public struct LoginRefusal: Error, Hashable, Sendable {
-    /// What is told to him; nil for the words that are the same for every wrong credential.
+    /// The message for the client, or nil for the generic message about invalid credentials.
     public let told: String?
-    /// What the server's log says.
+    /// The detailed cause, for the server log.
     public let cause: String
 
     public init(told: String? = nil, cause: String) {
@@ -30,16 +30,16 @@ public struct LoginRefusal: Error, Hashable, Sendable {
         self.cause = cause
     }
 
-    /// He may know it too.
+    /// Creates a failure whose cause is safe to send to the client.
     static func open(_ words: String) -> LoginRefusal { LoginRefusal(told: words, cause: words) }
 }
 
-/// What a server compares a SCRAM login with.
+/// The stored credential against which the server verifies a SCRAM client.
 public struct ScramCredential: Sendable {
     public let keys: ScramKeys
     public let salt: SharedBytes
     public let iterations: Int32
-    /// Who a client is that knows the password.
+    /// The identity of a client that authenticates with this credential.
     public let identity: ProvenIdentity
 
     public init(
@@ -52,7 +52,7 @@ public struct ScramCredential: Sendable {
     }
 }
 
-/// Whose credential is asked for.
+/// The key for looking up a SCRAM credential.
 public struct ScramName: Hashable, Sendable {
     /// A user's name, or the id of a delegation token.
     public let name: Identifier
@@ -66,12 +66,12 @@ public struct ScramName: Hashable, Sendable {
     }
 }
 
-/// What a server knows at the moment at which it looks at what a client shows.
+/// The server's current credentials, signing keys and time, used to verify a client's message.
 public struct LoginKnowledge {
-    /// The credential of that name. For one that there is not it is a decoy, which no password fits: strangers shall
-    /// not find out who has one.
+    /// Returns the credential for a name. For an unknown name it returns a decoy that matches no password, which
+    /// prevents user enumeration.
     public let credential: (ScramName) -> ScramCredential
-    /// The keys that tokens are signed with.
+    /// The public keys for verifying OAUTHBEARER tokens.
     public let tokenKeys: WebKeySet
     public let now: Timestamp
 

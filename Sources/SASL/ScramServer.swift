@@ -2,7 +2,8 @@ internal import Bytes
 internal import Cryptography
 internal import Model
 
-/// The server's half of SCRAM (RFC 5802 §3): first the client says who he is, then he proves it.
+/// The server side of SCRAM (RFC 5802 §3). The client's first message names the user, and its final message carries the
+/// proof.
 struct ScramServer: Sendable {
     private struct Challenge: Sendable {
         let first: ScramClientFirst
@@ -11,7 +12,7 @@ struct ScramServer: Sendable {
     }
 
     private let mechanism: ScramMechanism
-    /// The server's part of what makes this exchange like no other.
+    /// The server's part of the exchange's nonce.
     private let nonce: String
     private var challenge: Challenge?
 

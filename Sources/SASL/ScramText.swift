@@ -1,8 +1,8 @@
 internal import Bytes
 
-/// What the messages of SCRAM are written of (RFC 5802 §5.1).
+/// The attribute syntax of SCRAM messages (RFC 5802 §5.1).
 enum ScramText {
-    /// The attributes of a message, `n=ann,r=abc`: nil if one has no name or no value.
+    /// Parses attributes such as `n=ann,r=abc`. Returns nil if an attribute lacks its name or its `=`.
     static func attributes(_ text: Substring) -> [(name: String, value: String)]? {
         var attributes: [(name: String, value: String)] = []
         for part in text.split(separator: ",", omittingEmptySubsequences: false) {
@@ -12,13 +12,13 @@ enum ScramText {
         return attributes
     }
 
-    /// A name as it stands in a message, which has other uses for two characters.
+    /// Escapes `=` and `,` in a user name, because they are delimiters in a message.
     static func escaped(_ name: String) -> String {
         name.split(separator: "=", omittingEmptySubsequences: false).joined(separator: "=3D")
             .split(separator: ",", omittingEmptySubsequences: false).joined(separator: "=2C")
     }
 
-    /// What `escaped` was made of; nil if nobody's.
+    /// Reverses `escaped`. Returns nil for an invalid escape sequence.
     static func unescaped(_ text: String) -> String? {
         var name = ""
         let parts = text.split(separator: "=", omittingEmptySubsequences: false)
@@ -40,16 +40,16 @@ enum ScramText {
     }
 }
 
-/// The first message of a client, `n,,n=ann,r=abc`.
+/// SCRAM's client-first message, such as `n,,n=ann,r=abc`.
 struct ScramClientFirst: Hashable, Sendable {
-    /// Up to the second comma: whether the channel is bound, and as whom the client wants to act.
+    /// The GS2 header, up to the second comma: the channel binding flag and the authorization id.
     let header: String
     let authorizationID: String
-    /// All behind the header: both sides sign it.
+    /// The message without its header. It is part of the AuthMessage that both sides sign.
     let bare: String
     let user: String
     let nonce: String
-    /// The name is that of a delegation token (KIP-48).
+    /// Whether `user` is a delegation token id (KIP-48).
     let isToken: Bool
 
     init(user: String, nonce: String, isToken: Bool) {
@@ -64,7 +64,7 @@ struct ScramClientFirst: Hashable, Sendable {
     init?(_ bytes: SharedBytes) {
         guard let text = bytes.utf8 else { return nil }
         let parts = text.split(separator: ",", maxSplits: 2, omittingEmptySubsequences: false)
-        // No channel is bound: that is for TLS, and no client of Kafka does it.
+        // TLS channel binding is not supported. No Kafka client uses it.
         guard parts.count == 3, parts[0] == "n" else { return nil }
         guard parts[1].isEmpty || parts[1].hasPrefix("a="),
             let authorizationID = ScramText.unescaped(String(parts[1].dropFirst(2))),
@@ -83,7 +83,7 @@ struct ScramClientFirst: Hashable, Sendable {
     var text: String { header + bare }
 }
 
-/// The answer to it, `r=abcdef,s=…,i=4096`.
+/// SCRAM's server-first message, such as `r=abcdef,s=…,i=4096`.
 struct ScramServerFirst: Hashable, Sendable {
     let nonce: String
     let salt: SharedBytes
@@ -110,12 +110,12 @@ struct ScramServerFirst: Hashable, Sendable {
     }
 }
 
-/// The client's proof, `c=biws,r=abcdef,p=…`.
+/// SCRAM's client-final message with the client's proof, such as `c=biws,r=abcdef,p=…`.
 struct ScramClientFinal: Hashable, Sendable {
     let binding: SharedBytes
     let nonce: String
     let proof: SharedBytes
-    /// All before the proof: both sides sign it.
+    /// The message without the proof. It is part of the AuthMessage that both sides sign.
     let signed: String
 
     static func signed(header: String, nonce: String) -> String {

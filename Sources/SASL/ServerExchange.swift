@@ -1,12 +1,13 @@
 public import Bytes
 public import Model
 
-/// The server's half of one login by a mechanism: tokens of the client in, answers out, until he has proved who he is.
+/// The server side of one SASL exchange. It takes the client's tokens and returns challenges until the client is
+/// authenticated.
 public struct ServerExchange: Sendable {
     public enum Step: Hashable, Sendable {
-        /// More must come.
+        /// The server must send this challenge and wait for another token.
         case challenge(SharedBytes)
-        /// It is over.
+        /// The client is authenticated. `answer` is the server's final message.
         case proved(ProvenIdentity, answer: SharedBytes)
     }
 
@@ -19,8 +20,8 @@ public struct ServerExchange: Sendable {
     private var half: Half
 
     /// - Parameters:
-    ///   - passwords: of PLAIN, by user.
-    ///   - nonce: what makes this exchange like no other: printable, without commas, and nobody can guess it.
+    ///   - passwords: The PLAIN passwords by user name.
+    ///   - nonce: A unique, unpredictable string of printable characters without commas.
     public init(
         _ mechanism: SASLMechanism, passwords: [Identifier: String], tokens: TokenRules,
         nonce: String
@@ -32,7 +33,7 @@ public struct ServerExchange: Sendable {
         }
     }
 
-    /// Takes what the client has sent. After a refusal the exchange is over.
+    /// Handles a token from the client. A thrown error ends the exchange.
     public mutating func received(
         _ token: SharedBytes, _ knowledge: LoginKnowledge
     ) throws(LoginRefusal) -> Step {

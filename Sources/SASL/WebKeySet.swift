@@ -3,27 +3,27 @@ internal import Cryptography
 internal import Model
 internal import Wire
 
-/// The public keys of whoever gives out tokens (JWKS, RFC 7517 §5).
+/// A JSON Web Key Set (JWKS, RFC 7517 §5): the public keys of a token issuer.
 public struct WebKeySet: Sendable {
     private struct Entry: Sendable {
         let id: Identifier?
         let key: VerificationKey
     }
 
-    /// Keys that are read; providers have a handful.
+    /// The maximum number of keys that are parsed. Providers typically publish only a few.
     static let countMax = 1_000
 
-    /// Why a text is no set of keys.
+    /// An error in parsing a key set.
     public struct ParseError: Error, Hashable, Sendable, CustomStringConvertible {
         public let description: String
     }
 
     private var entries: [Entry] = []
 
-    /// No keys.
+    /// Creates an empty key set.
     public init() {}
 
-    /// Keys that are of no use here, for another algorithm or for encryption, are passed over.
+    /// Parses a key set. Encryption keys and keys for unsupported algorithms are skipped.
     public init(parsing text: String) throws(ParseError) {
         let json: JSONValue
         do throws(JSONValue.ParseError) {
@@ -63,7 +63,8 @@ public struct WebKeySet: Sendable {
         }
     }
 
-    /// The key that a token names. One that names none is of the only key that can have signed it.
+    /// Returns the key with the token's key id. A token without a key id matches only if exactly one key has its
+    /// algorithm.
     func key(named id: Identifier?, _ algorithm: VerificationKey.Algorithm) -> VerificationKey? {
         let fitting = entries.filter { $0.key.algorithm == algorithm && (id == nil || $0.id == id) }
         return fitting.count == 1 ? fitting[0].key : nil

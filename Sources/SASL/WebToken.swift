@@ -3,27 +3,27 @@ internal import Cryptography
 public import Model
 internal import Wire
 
-/// What a token must say to be taken.
+/// The validation rules for OAUTHBEARER tokens.
 public struct TokenRules: Hashable, Sendable {
-    /// Tokens without a signature are taken, which anybody can write. For development (KIP-255).
+    /// Whether the server accepts unsigned tokens, which any client can forge. For development only (KIP-255).
     public var isUnsigned = false
-    /// Who must have given it out; nil for anybody with a key.
+    /// The required issuer, or nil to accept any issuer.
     public var issuer: Identifier?
-    /// Of whom it must name one; empty for any.
+    /// The accepted audiences, of which the token must name at least one. An empty list accepts any audience.
     public var audiences: [Identifier] = []
-    /// How far clocks may differ.
+    /// The tolerated clock skew when checking the token's timestamps.
     public var clockSkew = Duration.seconds(30)
-    /// Where the user's name stands.
+    /// The name of the claim that contains the user name.
     public var subjectClaim = "sub"
-    /// Where the scopes stand.
+    /// The name of the claim that contains the scopes.
     public var scopeClaim = "scope"
-    /// Scopes that it must have, all of them.
+    /// The required scopes. The token must have all of them.
     public var scopes: [Identifier] = []
 
     public init() {}
 }
 
-/// A JSON web token: claims that somebody has signed (RFC 7519, in the compact form of RFC 7515).
+/// A JSON Web Token (JWT, RFC 7519) in the compact serialization of RFC 7515.
 struct WebToken {
     let algorithm: String
     let keyID: Identifier?
@@ -31,7 +31,7 @@ struct WebToken {
     let signed: SharedBytes
     let signature: SharedBytes
 
-    /// Nil if the text is none.
+    /// Parses a token. Returns nil if the text is not a JWT.
     init?(_ text: Substring) {
         let parts = text.split(separator: ".", omittingEmptySubsequences: false)
         guard parts.count == 3, let header = Self.json(parts[0]), let claims = Self.json(parts[1]),
@@ -53,7 +53,7 @@ struct WebToken {
         }
     }
 
-    /// Who has it, if it may be taken.
+    /// Validates the token's signature and claims, and returns the identity of its subject.
     func identity(
         by rules: TokenRules, _ keys: WebKeySet, at now: Timestamp
     ) throws(LoginRefusal) -> ProvenIdentity {
@@ -96,7 +96,7 @@ struct WebToken {
         }
     }
 
-    /// Answers with the token's end.
+    /// Validates the `exp`, `iat` and `nbf` claims, and returns the expiry time.
     private func checkTimes(
         _ rules: TokenRules, at now: Timestamp
     ) throws(LoginRefusal) -> Timestamp {
@@ -118,14 +118,14 @@ struct WebToken {
         return expiry
     }
 
-    /// Seconds since 1970, which may have a fraction.
+    /// Reads a time claim, given in seconds since 1970 with an optional fraction.
     private func time(_ claim: String) -> Timestamp? {
-        // So far that sums with it stay numbers.
+        // Bound the value so that later arithmetic cannot overflow.
         guard let seconds = claims[claim]?.number, abs(seconds) < 1e14 else { return nil }
         return Timestamp(Int64(seconds * 1000))
     }
 
-    /// A list, or one text, which a separator may divide.
+    /// Reads a claim that is either an array of strings or one string, which is split at `separator` if one is given.
     private static func words(_ value: JSONValue?, separator: Character?) -> [String] {
         if let list = value?.array { return list.compactMap(\.string) }
         guard let text = value?.string else { return [] }

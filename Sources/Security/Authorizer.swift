@@ -1,14 +1,14 @@
 public import Metadata
 public import Model
 
-/// Who may do what: access rules, ordered for being asked (KIP-11, 290, 801).
+/// An immutable index of ACLs that authorizes requests, like Kafka's `StandardAuthorizer` (KIP-11, 290, 801).
 ///
-/// A rule that denies goes before all that allow. A resource that no rule is about is for super users only, or for
-/// everybody where the node is configured so.
+/// A DENY takes precedence over any ALLOW. Only super users may access a resource without ACLs, unless
+/// `allow.everyone.if.no.acl.found` is set.
 public final class Authorizer: Sendable {
-    /// What a node's configuration says beside the rules.
+    /// The node's authorizer configs.
     public struct Settings: Equatable, Sendable {
-        /// `super.users`: may do everything.
+        /// `super.users`: the principals that bypass all ACLs.
         public let superUsers: Set<Identifier>
         /// `allow.everyone.if.no.acl.found`.
         public let allowsWhatNoRuleNames: Bool
@@ -25,13 +25,13 @@ public final class Authorizer: Sendable {
     }
 
     public let settings: Settings
-    /// Whether the rules are known yet.
+    /// Whether the ACLs have been loaded.
     public let isComplete: Bool
     private let literal: [Resource: [AccessRule]]
     private let prefixed: [Resource: [AccessRule]]
-    /// The lengths that prefixes of a kind have, in bytes.
+    /// The lengths in bytes of the prefixed patterns of each resource type.
     private let prefixLengths: [AccessResourceKind: Set<Int>]
-    /// The hosts of rules that are networks.
+    /// The parsed address ranges of ACL hosts that use CIDR notation.
     private let networks: [Identifier: AddressRange]
 
     public init(_ settings: Settings, _ rules: [AccessRule]) {
@@ -53,8 +53,8 @@ public final class Authorizer: Sendable {
         )
     }
 
-    /// Before the rules are known nobody but super users may do anything. Nodes may act as such where that is so
-    /// without a rule, or no quorum would ever come together that could tell the rules.
+    /// Creates an authorizer for use until the ACLs are loaded. It allows only super users, and CLUSTER_ACTION if
+    /// `allow.everyone.if.no.acl.found` is set. Without that exception, the quorum that stores the ACLs could not form.
     public init(beforeRulesOf settings: Settings) {
         self.settings = settings
         isComplete = false
@@ -70,12 +70,12 @@ public final class Authorizer: Sendable {
         self.init(settings, rules)
     }
 
-    /// Whether somebody may do everything, whatever the rules say.
+    /// Returns whether the principal is a super user, to which ACLs do not apply.
     public func isSuperUser(_ principal: Identifier) -> Bool {
         settings.superUsers.contains(principal)
     }
 
-    /// Whether somebody may do something to the resource of that name.
+    /// Returns whether the principal, connecting from `host`, may perform the operation on the named resource.
     public func allows(
         _ principal: Identifier, from host: Identifier, to operation: AccessOperation,
         _ kind: AccessResourceKind, _ name: Identifier
@@ -87,7 +87,8 @@ public final class Authorizer: Sendable {
         var isNamed = false
         var isAllowed = false
         for rules in self.rules(kind, name) {
-            // A cluster whose nodes may not act as such is none: that right is closed by a rule about it only.
+            // Nodes need CLUSTER_ACTION for the cluster to work, so only an ACL for that operation ends its default
+            // allow.
             isNamed =
                 isNamed || operation != .clusterAction
                 || rules.contains { $0.operation == .clusterAction }
@@ -100,12 +101,12 @@ public final class Authorizer: Sendable {
         return isAllowed || !isNamed && settings.allowsWhatNoRuleNames
     }
 
-    /// Whether somebody may do something to at least one resource of a kind, which need not exist yet.
+    /// Returns whether the principal may perform the operation on at least one resource of the type, existing or not.
     public func allowsSome(
         _ principal: Identifier, from host: Identifier, to operation: AccessOperation,
         _ kind: AccessResourceKind
     ) -> Bool {
-        // No resource has an empty name, so this is about what holds for every name.
+        // No resource has an empty name, so this tests only the permissions that apply to every name.
         if allows(principal, from: host, to: operation, kind, "") { return true }
         return [literal, prefixed].contains { rules in
             rules.values.joined().contains { rule in
@@ -124,7 +125,7 @@ public final class Authorizer: Sendable {
             || networks[rule.host]?.contains(host.text) == true
     }
 
-    /// The rules about a resource, by what they name it.
+    /// Returns the ACLs that match a resource, grouped by resource pattern.
     private func rules(_ kind: AccessResourceKind, _ name: Identifier) -> [[AccessRule]] {
         let names = [name, AccessRule.wildcard]
         var found = names.compactMap { literal[Resource(kind: kind, name: $0)] }
@@ -138,8 +139,8 @@ public final class Authorizer: Sendable {
 }
 
 extension AccessRule {
-    /// Whether the rule says something of the operation. Who may change or use a resource may see it, too; but who may
-    /// not see it is not denied the rest by that.
+    /// Returns whether the ACL applies to the operation. Allowing READ, WRITE, DELETE or ALTER implies DESCRIBE, and
+    /// allowing ALTER_CONFIGS implies DESCRIBE_CONFIGS. A DENY implies no other operation.
     fileprivate func settles(_ wanted: AccessOperation) -> Bool {
         if operation == wanted || operation == .all { return true }
         guard permission == .allow else { return false }

@@ -1,15 +1,15 @@
 public import Model
 public import SASL
 
-/// How clients log in to one listener.
+/// The SASL configuration of one listener.
 public struct LoginTerms: Sendable {
-    /// In the order in which clients are told of them; never empty.
+    /// The enabled mechanisms, in the order advertised to clients. The list is never empty.
     public let mechanisms: [SASLMechanism]
-    /// Those of PLAIN, by user.
+    /// The PLAIN passwords by user name.
     public let passwords: [Identifier: String]
-    /// What a token of OAUTHBEARER must say.
+    /// The validation rules for OAUTHBEARER tokens.
     public let tokens: TokenRules
-    /// How long a session may last at most, by mechanism; absent for as long as the connection (KIP-368).
+    /// The maximum session lifetime for each mechanism (KIP-368). A mechanism without an entry has no configured limit.
     public let sessionMax: [SASLMechanism: Duration]
 
     public init(

@@ -2,18 +2,19 @@ public import Bytes
 public import Model
 public import SASL
 
-/// What one connection has proved, on a listener where clients log in (KIP-43, 152, 368).
+/// The server's authentication state machine for one connection on a SASL listener, like Kafka's
+/// `SaslServerAuthenticator` (KIP-43, 152, 368).
 ///
 ///     greeting ──versions──► greeted ──handshake──► proving ──tokens──► proved ──┐
 ///         └───────────handshake──────────────────────►▲                          │
 ///                                                     └────────handshake─────────┘
 ///
-/// Any refusal ends the connection. Who logs in anew keeps what he had proved until that is over, and must be the
-/// same by the same mechanism.
+/// Any authentication failure closes the connection. During re-authentication the connection keeps its previous
+/// identity, and the client must use the same principal and mechanism.
 public struct ServerLogin: Sendable {
     private enum Phase: Sendable {
         case greeting
-        /// Knows what the server speaks.
+        /// The client has received the ApiVersions response.
         case greeted
         case proving(Attempt)
         case proved
@@ -22,65 +23,65 @@ public struct ServerLogin: Sendable {
     private struct Attempt: Sendable {
         let mechanism: SASLMechanism
         var exchange: ServerExchange
-        /// Tokens come in requests, not as they are.
+        /// Whether tokens arrive in SaslAuthenticate requests rather than as raw frames.
         let isFramed: Bool
-        /// Why it will fail, whatever comes.
+        /// The error message if the attempt must fail regardless of the client's tokens.
         let doom: String?
     }
 
-    /// Requests as far as a login tells them apart.
+    /// The kinds of request that matter to authentication: ApiVersions, SaslHandshake, SaslAuthenticate and all others.
     public enum Question: Sendable {
         case versions, handshake, token, other
     }
 
-    /// What becomes of a request.
+    /// The decision on whether to serve a request.
     public enum Verdict: Hashable, Sendable {
         case served
-        /// The connection is to be closed, and the log may say why.
+        /// The request is not allowed in this state, and the connection must be closed. The payload is for the log.
         case outOfTurn(String)
-        /// The session has run out.
+        /// The session has expired.
         case expired
     }
 
-    /// Least time between the beginnings of two renewals.
+    /// The minimum interval between the starts of two re-authentications.
     static let renewalPause = Duration.seconds(1)
 
     private let terms: LoginTerms
     private var phase = Phase.greeting
     private var sessionEnd: Instant?
     private var lastRenewal: Instant?
-    /// By which he has proved who he is.
+    /// The mechanism of the last successful authentication.
     private var mechanism: SASLMechanism?
-    /// Who it is; nil until that is proved.
+    /// The client's identity, or nil until it has authenticated.
     public private(set) var identity: ProvenIdentity?
 
     public init(_ terms: LoginTerms) { self.terms = terms }
 
-    /// What clients are told that they may log in by.
+    /// The names of the enabled mechanisms, as advertised to clients.
     public var mechanismNames: [String] { terms.mechanisms.map(\.name) }
 
-    /// Whether a token is to come.
+    /// Whether the server is waiting for a SASL token.
     public var awaitsToken: Bool {
         if case .proving = phase { true } else { false }
     }
 
-    /// Whether what comes next is a token as it is: so clients send them after a handshake of version 0.
+    /// Whether the next frame is a raw SASL token without a request header, as sent after SaslHandshake v0.
     public var awaitsBareToken: Bool {
         if case .proving(let attempt) = phase { !attempt.isFramed } else { false }
     }
 
-    /// Whether somebody who had proved who he is proves it again.
+    /// Whether a re-authentication is in progress.
     public var isRenewing: Bool {
         if case .proving = phase { identity != nil } else { false }
     }
 
-    /// The mechanism of the attempt under way, or of the last that succeeded.
+    /// The mechanism of the attempt in progress, or of the last successful one.
     public var mechanismName: String {
         if case .proving(let attempt) = phase { return attempt.mechanism.name }
         return mechanism?.name ?? "none"
     }
 
-    /// Whether a request may be served now.
+    /// Returns whether a request of this kind may be served now.
     public func verdict(on question: Question, at now: Instant) -> Verdict {
         switch (phase, question) {
         case (.proved, .handshake) where mayRenew(at: now): return .served
@@ -96,7 +97,7 @@ public struct ServerLogin: Sendable {
         }
     }
 
-    /// The client has been told what the server speaks.
+    /// Records that the client has been sent the ApiVersions response.
     public mutating func versionsTold() {
         if case .greeting = phase { phase = .greeted }
     }
@@ -106,11 +107,12 @@ public struct ServerLogin: Sendable {
         return lastRenewal.map { now - $0 >= Self.renewalPause } ?? true
     }
 
-    /// The client names the mechanism. Anything but `.none` ends the connection, except for who is logged in.
+    /// Handles a SaslHandshake for the mechanism `name`. An error closes the connection unless it is already
+    /// authenticated.
     ///
     /// - Parameters:
-    ///   - isFramed: tokens will come in requests.
-    ///   - nonce: as `ServerExchange` needs it.
+    ///   - isFramed: Whether tokens will arrive in SaslAuthenticate requests.
+    ///   - nonce: The server nonce for `ServerExchange`.
     public mutating func handshake(
         _ name: String, isFramed: Bool, nonce: String, at now: Instant
     ) -> ErrorCode {
@@ -137,16 +139,16 @@ public struct ServerLogin: Sendable {
         return .none
     }
 
-    /// What a token has led to.
+    /// The result of handling a SASL token.
     public enum Outcome: Hashable, Sendable {
         case challenge(SharedBytes)
-        /// The client is let in, for so long; zero for as long as the connection lives.
+        /// The client is authenticated for `lifetime`. Zero means that the session never expires.
         case proved(answer: SharedBytes, lifetime: Duration)
-        /// The connection is to be closed.
+        /// Authentication failed, and the connection must be closed. `told` is for the client, and `cause` for the log.
         case refused(told: String, cause: String)
     }
 
-    /// The client sends a token; only while one is awaited.
+    /// Handles a SASL token from the client. Call this only while `awaitsToken` is true.
     public mutating func received(
         _ token: SharedBytes, _ knowledge: LoginKnowledge, at now: Instant
     ) -> Outcome {
@@ -184,7 +186,7 @@ public struct ServerLogin: Sendable {
         throw LoginRefusal(told: told, cause: told)
     }
 
-    /// Answers with how long the session lasts.
+    /// Starts an authenticated session and returns its lifetime, or zero if it never expires.
     private mutating func begin(
         _ identity: ProvenIdentity, by mechanism: SASLMechanism, _ wallTime: Timestamp,
         at now: Instant

@@ -3,47 +3,48 @@ public import Coordination
 public import InternalRecords
 public import Model
 
-/// What the coordinator's household is to do, in this order.
+/// An action that the share coordinator's state machine asks its driver to perform. Effects are performed in order.
 public enum ShareStateEffect: Equatable, Sendable {
-    /// Answer a request, once all that is known of its share partition is committed.
+    /// Sends a response once all earlier writes for the share partition are committed.
     case reply(Ticket, ShareStateReply)
-    /// Append the changes' records, tell the shard by `appended` in the same turn, and answer once they are committed.
+    /// Appends the changes' records and sends the response once they commit. The driver must call
+    /// `ShareStateShard.appended` before it handles another event.
     case write([ShareStateChange], answer: ShareStateAnswer?)
-    /// Once all that was written is committed, nobody needs the log below this offset.
+    /// Deletes the log below this offset, once all earlier writes are committed.
     case prune(below: Offset)
 }
 
-/// What becomes of a share partition.
+/// A change to the state of a share partition.
 public struct ShareStateChange: Equatable, Sendable {
     public let key: ShareStateKey
     public let content: ShareStateRecord.Content
-    /// What is known then; nil: nothing.
+    /// The state after the change, or nil if it is deleted.
     let after: StoredShareState?
 
     public var record: ShareStateRecord { ShareStateRecord(key.group, key.partition, content) }
 }
 
-/// An answer that waits for a write.
+/// A response that is sent once a write commits, paired with the ticket of its request.
 public struct ShareStateAnswer: Equatable, Sendable {
     public let ticket: Ticket
     public let reply: ShareStateReply
 }
 
-/// An answer, in the mind's words.
+/// A response of the share coordinator, independent of the wire format.
 public enum ShareStateReply: Equatable, Sendable {
-    /// It is written; or there was nothing to write.
+    /// The request succeeded: its change is written, or no change was needed.
     case done
     case state(StoredShareState)
     case refused(ErrorCode)
 }
 
-/// The settings of a broker that its coordinators of share state go by.
+/// The broker configuration that the share coordinator uses.
 public struct ShareStateSettings: Equatable, Sendable {
-    /// Updates of a share partition before it is written down whole.
+    /// The number of update records for a share partition after which a snapshot is written.
     public var updatesPerSnapshot = 500
-    /// How often the log is cut.
+    /// The interval at which redundant records are deleted from the start of the log.
     public var pruneInterval = Duration.minutes(5)
-    /// What was not written down whole for so long is, if it holds the log up.
+    /// The snapshot age at which a share partition gets a new snapshot, if the old one blocks log pruning.
     public var snapshotInterval = Duration.minutes(5)
 
     public init() {}

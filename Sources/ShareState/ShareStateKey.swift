@@ -1,6 +1,6 @@
 public import Model
 
-/// A share partition: a partition as a share group consumes it.
+/// The key of a share partition: a share group and a topic partition. Kafka's equivalent is `SharePartitionKey`.
 public struct ShareStateKey: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let group: Identifier
     public let partition: PartitionKey
@@ -10,7 +10,7 @@ public struct ShareStateKey: Hashable, Comparable, Sendable, CustomStringConvert
         self.partition = partition
     }
 
-    /// Reads what `description` writes; nil if it is anything else. The group's name may have colons.
+    /// Parses the format of `description`, or returns nil if the text is malformed. The group ID may contain colons.
     public init?(_ key: Identifier) {
         let parts = key.utf8.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false)
             .map { String(decoding: $0, as: UTF8.self) }
@@ -22,13 +22,13 @@ public struct ShareStateKey: Hashable, Comparable, Sendable, CustomStringConvert
         self.init(Identifier(group), PartitionKey(TopicID(topic), number))
     }
 
-    /// As Kafka spells it: it tells in which partition of `__share_group_state` the state lies.
+    /// Kafka's coordinator key, `group:topicId:partition`. It determines the partition of `__share_group_state`.
     public var description: String { "\(group):\(partition.topicID):\(partition.partition)" }
 
     /// The key under which FindCoordinator locates the share coordinator.
     public var coordinatorKey: Identifier { Identifier(description) }
 
-    /// Whether there can be such a partition.
+    /// True if the group ID, topic ID and partition number are well formed.
     var isSound: Bool {
         !group.isEmpty && partition.topicID != .zero && partition.partition >= 0
     }

@@ -2,11 +2,11 @@ public import Coordination
 internal import InternalRecords
 public import Model
 
-/// What groups and the leaders of partitions ask for. Errors are Kafka's.
+/// Handling of requests from group coordinators and partition leaders. The error codes are Kafka's.
 extension ShareStateShard {
-    /// A group, or an administrator, sets where it begins; what was known is forgotten.
+    /// Handles InitializeShareGroupState. Sets the start offset and discards the previous delivery state.
     ///
-    /// - Parameter startOffset: -1 if that is found out when somebody consumes.
+    /// - Parameter startOffset: The start offset, or -1 to determine it at the first fetch.
     public func initialize(
         _ key: ShareStateKey, stateEpoch: Int32, startOffset: Offset, _ ticket: Ticket,
         time: Timestamp
@@ -18,8 +18,8 @@ extension ShareStateShard {
         guard stateEpoch >= known?.stateEpoch ?? 0 else {
             return refuse(ticket, .fencedStateEpoch)
         }
-        // A group may ask for its state again, and a request of its former coordinator come late, when members have
-        // read already. A start that somebody chose counts: a leader whose log was cut goes back with it.
+        // A retry, or a late request from a former group coordinator, may arrive after members have consumed, and must
+        // not reset the state. An explicit start offset is applied: a leader uses it to rewind after log truncation.
         if known?.stateEpoch == stateEpoch, startOffset == .none {
             return [.reply(ticket, .done)]
         }
@@ -29,12 +29,12 @@ extension ShareStateShard {
         var after = StoredShareState()
         after.stateEpoch = stateEpoch
         after.startOffset = startOffset
-        // Nothing is behind a start that was chosen; without one there is nothing to count from.
+        // No record is finished after an explicit start offset. Without a start offset, the count is unknown.
         after.deliveryCompleteCount = startOffset == .none ? -1 : 0
         after.createdAt = time
         after.snapshotAt = time
         if let known {
-            // Leaders of before stay fenced.
+            // Keep the leader epoch so that earlier leaders stay fenced.
             after.leaderEpoch = known.leaderEpoch
             after.snapshotEpoch = known.snapshotEpoch &+ 1
         }
@@ -43,7 +43,7 @@ extension ShareStateShard {
         ]
     }
 
-    /// A partition's leader begins to serve the group, and fences the one before.
+    /// Handles ReadShareGroupState. A higher leader epoch is persisted, which fences the previous partition leader.
     public func read(
         _ key: ShareStateKey, leaderEpoch: LeaderEpoch, _ ticket: Ticket, time: Timestamp
     ) -> [ShareStateEffect] {
@@ -56,7 +56,7 @@ extension ShareStateShard {
         return store(key, write, ShareStateAnswer(ticket: ticket, reply: .state(known)), time)
     }
 
-    /// A partition's leader tells how far the group has come.
+    /// Handles WriteShareGroupState, with which a partition leader persists the group's delivery progress.
     public func write(
         _ key: ShareStateKey, _ write: ShareStateWrite, _ ticket: Ticket, time: Timestamp
     ) -> [ShareStateEffect] {
@@ -64,7 +64,7 @@ extension ShareStateShard {
         guard write.leaderEpoch == .none || write.leaderEpoch >= known.leaderEpoch else {
             return refuse(ticket, .fencedLeaderEpoch)
         }
-        // A higher one is fenced too: it is that of a group which is gone.
+        // A higher state epoch is also fenced, because it belongs to a group that has been deleted.
         guard write.stateEpoch == -1 || write.stateEpoch == known.stateEpoch else {
             return refuse(ticket, .fencedStateEpoch)
         }
@@ -74,13 +74,13 @@ extension ShareStateShard {
         return store(key, write, ShareStateAnswer(ticket: ticket, reply: .done), time)
     }
 
-    /// Somebody wants to know where the group is, and changes nothing by it. Nobody need have consumed.
+    /// Handles ReadShareGroupStateSummary. It changes nothing, and returns a default state for an unknown key.
     public func summarize(_ key: ShareStateKey, _ ticket: Ticket) -> [ShareStateEffect] {
         guard key.isSound else { return refuse(ticket, .invalidRequest) }
         return [.reply(ticket, .state(entries[key]?.state ?? StoredShareState()))]
     }
 
-    /// The group is gone, or gives the partition up.
+    /// Handles DeleteShareGroupState, which is sent when a group or its offsets for the partition are deleted.
     public func delete(_ key: ShareStateKey, _ ticket: Ticket) -> [ShareStateEffect] {
         guard key.isSound else { return refuse(ticket, .invalidRequest) }
         guard entries[key] != nil else { return [.reply(ticket, .done)] }
@@ -93,7 +93,7 @@ extension ShareStateShard {
         [.reply(ticket, .refused(error))]
     }
 
-    /// Writes what has changed, or all of it when that was not done for some time.
+    /// Writes an update record, or a snapshot once `updatesPerSnapshot` updates have accumulated.
     private func store(
         _ key: ShareStateKey, _ write: ShareStateWrite, _ answer: ShareStateAnswer,
         _ time: Timestamp
@@ -107,7 +107,7 @@ extension ShareStateShard {
         guard entry.updateCount < settings.updatesPerSnapshot else {
             return [.write([whole(key, after.snapshot(at: time))], answer: answer)]
         }
-        // Told as it counts: whoever reads the log need not know what an old write is.
+        // Log the effective values, so that readers of the log need no logic to detect stale writes.
         var told = write
         told.leaderEpoch = after.leaderEpoch
         told.startOffset = after.startOffset

@@ -2,64 +2,66 @@ internal import Coordination
 public import InternalRecords
 public import Model
 
-/// The share partitions of one partition of `__share_group_state`.
+/// The state machine for the share partitions stored in one `__share_group_state` partition. Kafka's equivalent is
+/// `ShareCoordinatorShard`.
 ///
-/// A method for each event returns what is to be done, in order. Nothing here reads a clock or waits. What is stored
-/// changes by replay alone: the household appends a write's records and tells of them by `appended`, in the same turn.
+/// Each event has a method that returns the effects to perform, in order. The shard never reads a clock or blocks.
+/// Stored state changes only by replay: the driver appends a write's records and passes them to `appended` before it
+/// handles another event.
 public struct ShareStateShard: Sendable {
-    /// Share partitions of one partition: keeps made-up names from filling the memory.
+    /// The maximum number of share partitions per shard. It stops clients from exhausting memory with arbitrary keys.
     public static let partitionsMax = 1_000_000
-    /// Batches of one share partition: more would not fit into a record. Leaders have no more records in delivery
-    /// (`SharePartition.runsMax`).
+    /// The maximum number of state batches per share partition; more would not fit in one record. Partition leaders
+    /// limit their in-flight records to the same number (`SharePartition.runsMax`).
     public static let batchesMax = 40_000
-    /// Where a group may begin. -1: that is not known yet. No log gets so far that what lies behind the start could not
-    /// be counted.
+    /// The valid start offsets, where -1 means not yet known. The upper bound, which no real log reaches, leaves room
+    /// to count the records after the start offset without overflow.
     static let startOffsets = Offset.none...(Offset(.max) - Int64(Int32.max))
-    /// Share partitions that one turn writes down whole, or forgets.
+    /// The maximum number of share partitions that one maintenance round snapshots or deletes.
     static let upkeepMax = 100
-    /// Pause before the next ones.
+    /// The pause between two maintenance rounds when work remains.
     static let upkeepPause = Duration.milliseconds(100)
 
     struct Entry: Sendable {
         var state: StoredShareState
-        /// Where it was last written down whole: from there on the log is needed.
+        /// The offset of the latest snapshot record. The log must be retained from this offset on.
         var snapshot: Offset
-        /// Updates since then.
+        /// The number of update records since that snapshot.
         var updateCount = 0
     }
 
     public var settings: ShareStateSettings
     private(set) var entries: [ShareStateKey: Entry] = [:]
-    /// Behind the last record.
+    /// The offset after the last replayed record.
     private var end = Offset.zero
     private var deadlines = DeadlineQueue<Timer>()
-    /// Share partitions that are to be written down whole, or to be forgotten; the next one last.
+    /// The share partitions that are due for a snapshot or deletion. The next to process is last.
     private var waiting: [ShareStateKey] = []
 
-    /// What the shard wants to be called about.
+    /// A timer of the shard.
     private enum Timer: Sendable {
         case prune
         case upkeep
-        /// Not all was done at once.
+        /// An extra maintenance round, for remaining work or after partitions were deleted.
         case moreUpkeep
     }
 
     public init(settings: ShareStateSettings) { self.settings = settings }
 
-    /// Share partitions that are known.
+    /// The number of share partitions in this shard.
     public var count: Int { entries.count }
 
     func state(of key: ShareStateKey) -> StoredShareState? { entries[key]?.state }
 
-    // MARK: What is stored
+    // MARK: Loading and replay
 
-    /// A record of the log, while the partition is loaded.
+    /// Replays a record while the partition loads.
     public mutating func load(_ record: ShareStateRecord, at offset: Offset) {
         let key = ShareStateKey(record.group, record.partition)
         switch record.content {
         case .snapshot(let value): note(key, StoredShareState(value), at: offset, isWhole: true)
         case .update(let value):
-            // There is always a snapshot before; where a tool has cut the log, the update is all there is.
+            // A snapshot normally precedes an update. If a tool deleted that part of the log, start from the update.
             var state = entries[key]?.state ?? StoredShareState()
             state.apply(value)
             note(key, state, at: offset, isWhole: entries[key] == nil)
@@ -67,7 +69,7 @@ public struct ShareStateShard: Sendable {
         }
     }
 
-    /// The household has appended what the shard wrote; the log goes on at `end`.
+    /// Applies changes whose records the driver has just appended. `end` is the offset after the last of them.
     public mutating func appended(_ changes: [ShareStateChange], upTo end: Offset) {
         var offset = end - Int64(changes.count)
         for change in changes {
@@ -94,27 +96,27 @@ public struct ShareStateShard: Sendable {
         }
     }
 
-    // MARK: Time
+    // MARK: Timers
 
-    /// The partition is loaded. Partitions that were deleted meanwhile are forgotten soon.
+    /// Finishes loading: starts the periodic timers and schedules the cleanup of partitions deleted in the meantime.
     public mutating func loaded(now: Instant) {
         deadlines.add(.prune, at: now + settings.pruneInterval)
         deadlines.add(.upkeep, at: now + settings.snapshotInterval)
         partitionsDeleted(now: now)
     }
 
-    /// Partitions were deleted: what is known of them is forgotten with the next `timePassed`.
+    /// Schedules the removal of the state of deleted topic partitions for the next `timePassed`.
     public mutating func partitionsDeleted(now: Instant) {
         waiting = []
         deadlines.add(.moreUpkeep, at: now)
     }
 
-    /// When the shard wants to be called.
+    /// The time at which the driver must next call `timePassed`, or nil if no timer is set.
     public var nextDeadline: Instant? { deadlines.next }
 
-    /// Deadlines may have come up.
+    /// Fires all expired timers.
     ///
-    /// - Parameter exists: whether there is such a partition.
+    /// - Parameter exists: Returns whether a topic partition exists in the cluster metadata.
     public mutating func timePassed(
         now: Instant, time: Timestamp, exists: (PartitionKey) -> Bool
     ) -> [ShareStateEffect] {
@@ -136,10 +138,11 @@ public struct ShareStateShard: Sendable {
         return effects
     }
 
-    /// From where on the log is needed.
+    /// The first offset that replay needs: the oldest of the share partitions' latest snapshots.
     private var firstNeeded: Offset { entries.values.lazy.map(\.snapshot).min() ?? end }
 
-    /// Forgets what belongs to deleted partitions, and writes down whole what holds the log up; a number at a time.
+    /// Deletes the state of deleted partitions and snapshots cold share partitions that block log pruning. Processes at
+    /// most `upkeepMax` per call.
     private mutating func upkeep(
         _ now: Instant, _ time: Timestamp, _ exists: (PartitionKey) -> Bool
     ) -> [ShareStateEffect] {
@@ -158,8 +161,8 @@ public struct ShareStateShard: Sendable {
         }
     }
 
-    /// Share partitions that were not written down whole for long. They are left alone as long as less of the log would
-    /// go than writing them adds.
+    /// Returns the share partitions whose latest snapshot is older than `snapshotInterval`. Returns none if new
+    /// snapshots would add more records than pruning could remove.
     private func coldKeys(at time: Timestamp) -> Set<ShareStateKey> {
         let cold = entries.filter {
             time - $0.value.state.snapshotAt >= settings.snapshotInterval
@@ -168,7 +171,7 @@ public struct ShareStateShard: Sendable {
         return needless >= cold.count ? Set(cold.keys) : []
     }
 
-    /// A change that leaves nothing of what was written before.
+    /// Returns a change that supersedes all earlier records for the key: a snapshot, or a tombstone if `after` is nil.
     func whole(_ key: ShareStateKey, _ after: StoredShareState?) -> ShareStateChange {
         ShareStateChange(
             key: key, content: after.map { .snapshot($0.stored) } ?? .tombstone, after: after)

@@ -1,15 +1,15 @@
 public import Model
 
-/// Records in a row whose delivery has come equally far.
+/// A range of consecutive records that have the same delivery state and delivery count.
 public struct StoredBatch: Equatable, Sendable {
     public let first: Offset
-    /// Included.
+    /// The last offset, inclusive.
     public fileprivate(set) var last: Offset
-    /// As Kafka counts them: 0 available, 2 acknowledged, 4 archived.
+    /// The delivery state in Kafka's encoding: 0 is available, 2 is acknowledged and 4 is archived.
     public let deliveryState: Int8
     public let deliveryCount: Int16
 
-    /// Nil if no log has such offsets.
+    /// Returns nil if the offsets do not form a valid range.
     public init?(first: Offset, last: Offset, deliveryState: Int8, deliveryCount: Int16) {
         guard first >= .zero, first <= last, last < Offset(.max) else { return nil }
         self.first = first
@@ -18,14 +18,14 @@ public struct StoredBatch: Equatable, Sendable {
         self.deliveryCount = deliveryCount
     }
 
-    /// What of it lies in `from...through`; nil if nothing does.
+    /// Returns the part of the batch within `from...through`, or nil if they do not overlap.
     fileprivate func part(from: Offset, through: Offset) -> StoredBatch? {
         StoredBatch(
             first: max(first, from), last: min(last, through), deliveryState: deliveryState,
             deliveryCount: deliveryCount)
     }
 
-    /// Deliveries only become more, and of the states the later has the higher number.
+    /// The ordering key for progress. Delivery counts only increase, and later states have higher numbers.
     private var progress: (Int16, Int8) { (deliveryCount, deliveryState) }
 
     fileprivate func isFurther(than other: StoredBatch) -> Bool { progress > other.progress }
@@ -35,7 +35,8 @@ public struct StoredBatch: Equatable, Sendable {
     }
 }
 
-/// Batches in the order of their offsets. None overlap, and neighbours that say the same are one.
+/// A sorted list of non-overlapping state batches, in which adjacent batches with equal state are merged. Kafka merges
+/// batches in `PersisterStateBatchCombiner`.
 public struct StoredBatches: Equatable, Sendable {
     public private(set) var list: [StoredBatch] = []
 
@@ -45,10 +46,10 @@ public struct StoredBatches: Equatable, Sendable {
         for batch in batches { add(batch) }
     }
 
-    /// Takes up what is told of some offsets. Of each the furthest counts, whatever was told first: a request that is
-    /// repeated, or overtaken by the next one, does no harm.
+    /// Merges a batch into the list. For each offset the higher delivery count wins, then the higher state, regardless
+    /// of arrival order. Retried or reordered requests are therefore harmless.
     public mutating func add(_ batch: StoredBatch) {
-        // Neighbours count too: they may say the same.
+        // Include adjacent batches, because they may merge with the new one.
         let begin = list.firstIndexAfter { $0.last.next >= batch.first }
         let end = list.firstIndexAfter { $0.first > batch.last.next }
         var made: [StoredBatch] = []
@@ -75,7 +76,7 @@ public struct StoredBatches: Equatable, Sendable {
         list.replaceSubrange(begin..<end, with: made)
     }
 
-    /// Forgets what lies below `start`.
+    /// Removes all offsets below `start`.
     public mutating func forget(below start: Offset) {
         let kept = list.firstIndexAfter { $0.last >= start }
         list.removeSubrange(..<kept)

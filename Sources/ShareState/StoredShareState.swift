@@ -1,22 +1,22 @@
 internal import InternalRecords
 public import Model
 
-/// What is kept of a share partition: from where on its group has yet to deal with records, and how far it has come
-/// with some of them.
+/// The persisted state of a share partition: its start offset and the delivery state of records after it. Kafka's
+/// equivalent is `ShareGroupOffset`.
 public struct StoredShareState: Equatable, Sendable {
-    /// Which setting of the start it belongs to: groups and administrators raise it when they set a new one.
+    /// The state epoch. The group coordinator or an administrator increases it when setting a new start offset.
     public var stateEpoch: Int32 = 0
-    /// Of the leader that has read it last. An earlier one may write nothing any more.
+    /// The epoch of the partition leader that last read the state. Writes from earlier leaders are fenced.
     public var leaderEpoch = LeaderEpoch.zero
-    /// Below it every record is dealt with; -1 if nobody has consumed yet.
+    /// The offset below which all records are acknowledged or archived, or -1 if consumption has not started.
     public var startOffset = Offset.none
-    /// How many records from there on are dealt with, for the lag; -1: unknown (KIP-1226).
+    /// The number of finished records at or after the start offset, used to compute lag; -1 if unknown (KIP-1226).
     public var deliveryCompleteCount: Int32 = -1
     public var batches = StoredBatches()
-    /// Counts the snapshots.
+    /// A counter that increases with each snapshot.
     var snapshotEpoch: Int32 = 0
     var createdAt = Timestamp(0)
-    /// When it was last written down whole.
+    /// The time of the latest snapshot.
     var snapshotAt = Timestamp(0)
 
     public init() {}
@@ -37,7 +37,7 @@ public struct StoredShareState: Equatable, Sendable {
             })
     }
 
-    /// Takes up what a record says has changed.
+    /// Applies an update record.
     mutating func apply(_ update: ShareUpdateValue) {
         let batches = update.stateBatches.compactMap {
             StoredBatch(
@@ -51,10 +51,10 @@ public struct StoredShareState: Equatable, Sendable {
                 deliveryCompleteCount: update.deliveryCompleteCount, batches: batches))
     }
 
-    /// Takes up what a leader tells. -1 leaves a value as it is.
+    /// Applies a partition leader's write. A field of -1 leaves the stored value unchanged.
     mutating func apply(_ write: ShareStateWrite) {
         leaderEpoch = max(leaderEpoch, write.leaderEpoch)
-        // The start never goes back but with another state epoch: a write that does is an old one, sent again.
+        // The start offset never decreases within a state epoch. A write with a lower one is a stale retry.
         if write.startOffset >= startOffset || write.startOffset == .none {
             startOffset = max(startOffset, write.startOffset)
             if write.deliveryCompleteCount >= 0 {
@@ -65,7 +65,7 @@ public struct StoredShareState: Equatable, Sendable {
         batches.forget(below: startOffset)
     }
 
-    /// All of it, as the next snapshot at `time`.
+    /// Returns the state with the next snapshot epoch and a snapshot time of `time`.
     func snapshot(at time: Timestamp) -> StoredShareState {
         var next = self
         next.snapshotEpoch = snapshotEpoch &+ 1
@@ -87,14 +87,14 @@ public struct StoredShareState: Equatable, Sendable {
     }
 }
 
-/// What the leader of a partition tells of a group's progress in it.
+/// A partition leader's update to the state of a share partition (WriteShareGroupState).
 public struct ShareStateWrite: Equatable, Sendable {
-    /// That the leader has read; -1 is not compared.
+    /// The state epoch that the leader read. A value of -1 skips the check.
     public var stateEpoch: Int32 = -1
     public var leaderEpoch = LeaderEpoch.none
-    /// -1 leaves it as it is.
+    /// The new start offset, or -1 to leave it unchanged.
     public var startOffset = Offset.none
-    /// -1 leaves it as it is.
+    /// The new number of finished records, or -1 to leave it unchanged.
     public var deliveryCompleteCount: Int32 = -1
     public var batches: [StoredBatch] = []
 
@@ -109,7 +109,7 @@ public struct ShareStateWrite: Equatable, Sendable {
         self.batches = batches
     }
 
-    /// As a record that tells what has changed since snapshot `epoch`.
+    /// Encodes the write as an update record that follows the snapshot with the given epoch.
     func stored(since epoch: Int32) -> ShareUpdateValue {
         ShareUpdateValue(
             snapshotEpoch: epoch, leaderEpoch: leaderEpoch.rawValue,

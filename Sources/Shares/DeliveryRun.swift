@@ -1,36 +1,36 @@
 internal import Model
 
-/// Neighbouring records of one fate.
+/// A range of consecutive records that have the same delivery state and delivery count.
 struct DeliveryRun: Equatable, Sendable {
     /// ```
     /// available ─► acquired ─► settling ─► acknowledged, archived, available
-    ///     ▲            │           └─► acquired: what its member said could not be stored
-    ///     └────────────┴─► archived: delivered for the last time
+    ///     ▲            │           └─► acquired: the acknowledgement could not be persisted
+    ///     └────────────┴─► archived: the delivery count limit was reached
     /// ```
     enum State: Equatable, Sendable {
-        /// The next who asks may have them.
+        /// Any member may acquire the records.
         case available
         case acquired(DeliveryLock)
-        /// Their member has said what becomes of them. It counts when it is stored; until then the lock holds.
+        /// The member has acknowledged the records. The outcome applies once persisted; until then the lock holds.
         case settling(DeliveryLock, DeliveryOutcome, isSent: Bool)
         case acknowledged
-        /// Nobody will have them any more.
+        /// The records will never be delivered again.
         case archived
     }
 
     var first: Offset
-    /// The offset after the last.
+    /// The offset after the last record.
     var end: Offset
-    /// Deliveries so far, the present one included.
+    /// The delivery count, including the current delivery.
     var deliveries: Int16
     var state: State
-    /// Whether a change is stored that nobody waits for.
+    /// The persistence status of a change for which no request is waiting, such as a lock expiry.
     var saving = Saving.saved
 
     enum Saving: Sendable {
         case saved
         case unsaved
-        /// The write under way tells it.
+        /// The change is part of the write in flight.
         case sent
     }
 
@@ -47,20 +47,20 @@ struct DeliveryRun: Equatable, Sendable {
         }
     }
 
-    /// Whether both are one run.
+    /// Returns true if this run directly follows `other` and can be merged with it.
     func continues(_ other: DeliveryRun) -> Bool {
         other.end == first && other.deliveries == deliveries && other.saving == saving
             && other.state == state
     }
 }
 
-/// Who has records, and until when nobody else gets them.
+/// An acquisition lock: the member that holds records, and the time at which the lock expires.
 struct DeliveryLock: Equatable, Sendable {
     let member: Identifier
     var until: Instant
 }
 
-/// What becomes of records, with the numbers by which Kafka stores it.
+/// The persisted delivery state of a record. Raw values are those that Kafka stores.
 public enum DeliveryOutcome: Int8, Equatable, Sendable {
     case available = 0
     case acknowledged = 2

@@ -1,26 +1,26 @@
 internal import Model
 
-/// The records in delivery of a partition as runs, in order and without overlap.
+/// The in-flight records of a share partition, as sorted and non-overlapping runs.
 ///
-/// Most runs are as long as what one member was given at once. They are cut where a member says different things of its
-/// records, and grow together again. Offsets between two runs have no records: the log was compacted.
+/// A run usually covers one acquisition. Runs are split when a member acknowledges their records differently, and
+/// merged when their states are equal again. Offsets between two runs have no records, because the log was compacted.
 struct DeliveryRuns: Sendable {
     private(set) var all: [DeliveryRun] = []
 
     var isEmpty: Bool { all.isEmpty }
 
-    /// For assertions.
+    /// True if the runs are non-empty, sorted, non-overlapping and fully merged. Used in assertions.
     var areInOrder: Bool {
         zip(all, all.dropFirst()).allSatisfy { $0.end <= $1.first && !$1.continues($0) }
             && all.allSatisfy { $0.first < $0.end }
     }
 
-    /// The first run that reaches beyond `offset`; the number of runs if none does.
+    /// Returns the index of the first run that ends after `offset`, or the number of runs if there is none.
     func index(from offset: Offset) -> Int {
         all.firstIndexAfter { $0.end > offset }
     }
 
-    /// Adds a run behind all others.
+    /// Appends a run, merging it with the last one if possible.
     mutating func append(_ run: DeliveryRun) {
         precondition(run.first < run.end, "a run has records")
         guard let last = all.last else {
@@ -31,7 +31,7 @@ struct DeliveryRuns: Sendable {
         if run.continues(last) { all[all.count - 1].end = run.end } else { all.append(run) }
     }
 
-    /// Changes every run inside `range`; those that reach beyond it are cut at its ends.
+    /// Applies `body` to every run in `range`. Runs that cross the range's bounds are split first.
     mutating func change(_ range: Range<Offset>, _ body: (inout DeliveryRun) -> Void) {
         cut(at: range.lowerBound)
         cut(at: range.upperBound)
@@ -44,20 +44,20 @@ struct DeliveryRuns: Sendable {
         join(begin..<end)
     }
 
-    /// Changes runs where they are; `body` says whether it did.
+    /// Applies `body` to every run in place. `body` returns true if it changed the run.
     mutating func changeAll(_ body: (inout DeliveryRun) -> Bool) {
         var isChanged = false
         for index in all.indices where body(&all[index]) { isChanged = true }
         if isChanged { join(all.indices) }
     }
 
-    /// Forgets all below `offset`.
+    /// Removes all records below `offset`.
     mutating func removeAll(below offset: Offset) {
         cut(at: offset)
         all.removeFirst(index(from: offset))
     }
 
-    /// Forgets all at `offset` and above it.
+    /// Removes all records at or above `offset`.
     mutating func removeAll(from offset: Offset) {
         cut(at: offset)
         all.removeSubrange(index(from: offset)...)
@@ -72,7 +72,7 @@ struct DeliveryRuns: Sendable {
         all.insert(rest, at: index + 1)
     }
 
-    /// Joins the runs of `range`, and its neighbours, where they are one.
+    /// Merges adjacent runs that have equal state, within the index range and at its two edges.
     private mutating func join(_ range: Range<Int>) {
         let end = min(range.upperBound + 1, all.count)
         var kept = max(range.lowerBound - 1, 0)

@@ -1,19 +1,19 @@
 public import Model
 
-/// What a member says of records that it has, with the numbers of the wire.
+/// The type of a member's acknowledgement. Raw values are those of the wire protocol.
 public enum AcknowledgeType: Int8, Sendable, CaseIterable {
-    /// There is no such record.
+    /// The offset has no record.
     case gap = 0
-    /// Processed.
+    /// The record was processed successfully.
     case accept = 1
-    /// Somebody shall have it again.
+    /// The record should be delivered again.
     case release = 2
-    /// Nobody shall have it again.
+    /// The record must not be delivered again.
     case reject = 3
-    /// The member needs more time (KIP-1222).
+    /// The member needs more time and renews its acquisition lock (KIP-1222).
     case renew = 4
 
-    /// Nil if nothing becomes of the record yet.
+    /// The resulting record state, or nil if the record stays acquired.
     var outcome: DeliveryOutcome? {
         switch self {
         case .accept: .acknowledged
@@ -24,11 +24,11 @@ public enum AcknowledgeType: Int8, Sendable, CaseIterable {
     }
 }
 
-/// What a member says of the records from one offset to another: one word for all, or one for each.
+/// The acknowledgements for a range of offsets, with one type for the whole range or one per offset.
 public struct AcknowledgementBatch: Equatable, Sendable {
     public let first: Offset
     public let last: Offset
-    /// As they came by the wire.
+    /// The raw acknowledge types from the request, not validated yet.
     public let types: [Int8]
 
     public init(first: Offset, last: Offset, types: [Int8]) {
@@ -37,7 +37,7 @@ public struct AcknowledgementBatch: Equatable, Sendable {
         self.types = types
     }
 
-    /// Runs of records of which the same is said. Nil if nobody can make sense of it.
+    /// The ranges of consecutive offsets that have the same type, or nil if the batch is malformed.
     fileprivate var parts: [(range: Range<Offset>, type: AcknowledgeType)]? {
         guard first >= .zero, first <= last, last < Offset(.max), let head = types.first,
             var type = AcknowledgeType(rawValue: head)
@@ -57,12 +57,12 @@ public struct AcknowledgementBatch: Equatable, Sendable {
     }
 }
 
-/// All that a member says at once of one partition. It counts as a whole, or not at all.
+/// A request's validated acknowledgements for one partition. They are applied atomically.
 public struct ShareAcknowledgement: Sendable {
-    /// In order, without overlap.
+    /// The acknowledged ranges, sorted and non-overlapping.
     let parts: [(range: Range<Offset>, type: AcknowledgeType)]
 
-    /// Nil for what makes no sense: Kafka calls it INVALID_REQUEST.
+    /// Returns nil if a batch is malformed, out of order or overlapping, which Kafka reports as INVALID_REQUEST.
     public init?(_ batches: [AcknowledgementBatch]) {
         var parts: [(range: Range<Offset>, type: AcknowledgeType)] = []
         for batch in batches {
@@ -75,19 +75,19 @@ public struct ShareAcknowledgement: Sendable {
 
     public var isRenewal: Bool { parts.contains { $0.type == .renew } }
 
-    /// How many records it says what of.
+    /// Calls `body` with the type and the record count of each acknowledged range.
     public func forEachCount(_ body: (AcknowledgeType, Int64) -> Void) {
         for part in parts { body(part.type, part.range.upperBound - part.range.lowerBound) }
     }
 }
 
-/// Why what a member says does not count.
+/// The reason why an acknowledgement is rejected.
 public enum AcknowledgementRefusal: Error, Equatable {
-    /// It speaks of records that nobody was given.
+    /// The acknowledgement covers records that were never delivered.
     case unknownRecords
-    /// Another member has them by now, or they are free, or over and done.
+    /// The member does not hold the records: another member has acquired them, or they are available or finished.
     case notAcquired
-    /// The group's members may not hold records longer.
+    /// Lock renewal is disabled for the group.
     case renewalIsOff
 
     public var code: ErrorCode {

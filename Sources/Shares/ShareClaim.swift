@@ -1,13 +1,13 @@
 public import Model
 
-/// What a member asks for.
+/// The parameters of a member's share fetch that control record acquisition.
 public struct ShareWish: Sendable {
     public let member: Identifier
-    /// Records at most. A batch of the log that begins below the limit is given whole, unless it is strict.
+    /// The maximum number of records. Unless `isStrict`, a log batch that starts below the limit is acquired in full.
     public var recordsMax: Int
-    /// Whether `recordsMax` holds to the record (KIP-1206, `record_limit`).
+    /// True if `recordsMax` is an exact limit (KIP-1206, `record_limit` mode).
     public let isStrict: Bool
-    /// Records after which another range is told, for the member to acknowledge them apart.
+    /// The number of records after which a new acquired range starts, so that ranges can be acknowledged separately.
     public let batchSize: Int
 
     public init(member: Identifier, recordsMax: Int, isStrict: Bool, batchSize: Int) {
@@ -18,12 +18,12 @@ public struct ShareWish: Sendable {
     }
 }
 
-/// One batch of the log, as far as deliveries are concerned.
+/// The offset range of one log batch, and whether it can be delivered.
 public struct LoggedBatch: Equatable, Sendable {
     public let first: Offset
-    /// The offset after the last.
+    /// The offset after the last record.
     public let end: Offset
-    /// No member is to have its records: it ends a transaction, or belongs to one that was aborted.
+    /// True if the batch must not be delivered, because it is a transaction marker or part of an aborted transaction.
     public let isVoid: Bool
 
     public init(_ range: Range<Offset>, isVoid: Bool = false) {
@@ -33,10 +33,10 @@ public struct LoggedBatch: Equatable, Sendable {
     }
 }
 
-/// Records that a member was given, with the number of this delivery.
+/// A range of records that a member acquired, with their delivery count.
 public struct AcquiredRecords: Equatable, Sendable {
     public let first: Offset
-    /// The offset after the last.
+    /// The offset after the last record.
     public internal(set) var end: Offset
     public let deliveries: Int16
 
@@ -49,22 +49,22 @@ public struct AcquiredRecords: Equatable, Sendable {
     }
 }
 
-/// What one member is being given of one partition.
+/// An acquisition in progress: the records that one member acquires from one partition in one fetch.
 public struct ShareClaim: Sendable {
-    /// What it was given, in order.
+    /// The ranges acquired so far, in offset order.
     public private(set) var acquired: [AcquiredRecords] = []
     public private(set) var count: Int64 = 0
-    /// Up to where the log was looked at.
+    /// The offset up to which the log has been scanned.
     public internal(set) var position: Offset
     let lock: DeliveryLock
     let isStrict: Bool
     private let recordsMax: Int64
     private let batchSize: Int64
-    /// Records that may still be given of the batch at hand.
+    /// The number of records that may still be acquired from the current log batch.
     private(set) var room: Int64 = 0
-    /// Records in the batch at hand.
+    /// The number of records in the current log batch.
     private(set) var batchCount: Int64 = 0
-    /// It gives records that failed often, and nothing else.
+    /// True if the claim holds suspected poison records. It then holds no other records.
     private(set) var hasSuspects = false
     private var isClosed = false
 
@@ -76,21 +76,21 @@ public struct ShareClaim: Sendable {
         self.position = position
     }
 
-    /// No further batch gives anything.
+    /// True if no records can be acquired from further batches.
     public var isFull: Bool { isClosed || count >= recordsMax }
-    /// Whether the batch at hand may give more.
+    /// True if more records may be acquired from the current log batch.
     var hasRoom: Bool { !isClosed && room > 0 }
 
-    /// Another batch of the log is looked at.
+    /// Starts acquiring from the next log batch.
     mutating func beginBatch(of records: Int64) {
         batchCount = records
         room = isStrict ? recordsMax - count : .max
     }
 
-    /// Suspects of one batch are not given beside others.
+    /// Closes the claim if it holds suspected poison records, so that they are not mixed with other batches.
     mutating func endBatch() { if hasSuspects { close() } }
 
-    /// How many more records that failed often may be given at once.
+    /// Returns how many more suspected poison records the claim may take.
     func roomForSuspects(atMost quota: Int64) -> Int64 {
         count == 0 || hasSuspects ? max(quota - count, 0) : 0
     }

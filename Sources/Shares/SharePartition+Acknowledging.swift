@@ -1,17 +1,17 @@
 public import Coordination
 public import Model
 
-/// What members say of their records, and what becomes of those of which nothing is said.
+/// Acknowledgements, lock expiry, and changes of the log start offset.
 extension SharePartition {
-    /// A member says what becomes of records. Answers whether that is all; else `ticket` is to be answered when the
-    /// write has ended that stores it.
+    /// Applies a member's acknowledgements. Returns true if the request can be completed immediately. Otherwise
+    /// `writeEnded` returns `ticket` once the write that persists the acknowledgements has ended.
     public mutating func acknowledge(
         _ words: ShareAcknowledgement, by member: Identifier, _ ticket: Ticket, now: Instant
     ) throws(AcknowledgementRefusal) -> Bool {
         defer { assertInvariants() }
         if words.isRenewal, !settings.allowsRenewal { throw .renewalIsOff }
         for part in words.parts { try check(part.range, isLockedTo: member) }
-        // A start that is not stored yet may go back with the next leader.
+        // Offsets below the start must wait for a pending write, because a new leader could revert an unsaved start.
         var isDone = !(isStoring && words.parts.contains { $0.range.lowerBound < startOffset })
         for (range, type) in words.parts where range.upperBound > startOffset {
             let range = max(range.lowerBound, startOffset)..<range.upperBound
@@ -29,7 +29,8 @@ extension SharePartition {
         return isDone
     }
 
-    /// What lies below the start is over and done, whatever a member says of it.
+    /// Throws unless the member holds the lock on all records in `range`. Offsets below the start offset are already
+    /// finished and are ignored.
     private func check(
         _ range: Range<Offset>, isLockedTo member: Identifier
     ) throws(AcknowledgementRefusal) {
@@ -69,14 +70,14 @@ extension SharePartition {
         }
     }
 
-    // MARK: Locks that end
+    // MARK: Releasing locks
 
-    /// A member is gone: what it had, others may have.
+    /// Releases all records that a departed member had acquired.
     public mutating func memberLeft(_ member: Identifier) {
         free { $0.member == member }
     }
 
-    /// Time has passed: what was locked too long is free. Answers whether there was any.
+    /// Releases the records whose acquisition lock has expired. Returns true if there were any.
     @discardableResult
     public mutating func timePassed(now: Instant) -> Bool {
         guard let due = nextDeadline, due <= now else { return false }
@@ -108,9 +109,9 @@ extension SharePartition {
         return true
     }
 
-    // MARK: The log
+    // MARK: Log start offset
 
-    /// What lies below `offset` is no longer in the log. That is stored with the next change.
+    /// Drops the state of records below the new log start offset. The change is persisted with the next write.
     public mutating func logStartMoved(to offset: Offset) {
         guard offset > startOffset else { return }
         defer { assertInvariants() }
@@ -120,7 +121,7 @@ extension SharePartition {
         dropFinished()
     }
 
-    /// Moves the start past what is over and done.
+    /// Advances the start offset past acknowledged and archived records.
     mutating func dropFinished() {
         let live = runs.all.firstIndex { !$0.isOver }
         startOffset = live.map { runs.all[$0].first } ?? endOffset

@@ -1,20 +1,20 @@
 public import Model
 
-/// Giving records to members.
+/// Acquisition of records by members.
 extension SharePartition {
-    /// Begins to give records to a member: `take` is to be called with the log's batches, from that of `nextOffset` on.
+    /// Starts an acquisition. Call `take` with each log batch in turn, starting with the batch at `nextOffset`.
     public mutating func claim(_ wish: ShareWish, now: Instant) -> ShareClaim {
         ShareClaim(wish, from: nextOffset, until: now + settings.lock)
     }
 
-    /// Gives the member what is free of one batch of the log. Answers whether its records have to be sent.
+    /// Acquires the available records of one log batch. Returns true if the batch must be sent to the member.
     public mutating func take(_ batch: LoggedBatch, for claim: inout ShareClaim) -> Bool {
         guard !claim.isFull else { return false }
         defer { assertInvariants() }
         let start = startOffset
-        // Past what nobody is given: who asks how far the group lags behind is to see it.
+        // Persist a start offset that moved past undeliverable records, so that the reported lag reflects it.
         defer { if startOffset > start { wantsWrite = true } }
-        // What lay between this batch and the one before was compacted away.
+        // Any offsets between the previous batch and this one were removed by compaction.
         archive(claim.position..<max(claim.position, batch.first))
         let from = max(claim.position, batch.first)
         claim.position = max(claim.position, batch.end)
@@ -36,7 +36,7 @@ extension SharePartition {
         return true
     }
 
-    /// What a member was being given does not get to it, and counts as no delivery.
+    /// Undoes an acquisition whose records will not reach the member. It does not count as a delivery.
     public mutating func takeBack(_ claim: ShareClaim) {
         guard let first = claim.acquired.first?.first else { return }
         defer { assertInvariants() }
@@ -49,7 +49,7 @@ extension SharePartition {
         searchFrom = min(searchFrom, first)
     }
 
-    /// Records that were given out before, or passed over.
+    /// Acquires available records below `endOffset`, which were delivered or skipped before.
     private mutating func takeAgain(_ range: Range<Offset>, for claim: inout ShareClaim) {
         var from = range.lowerBound
         while from < range.upperBound, claim.hasRoom {
@@ -63,9 +63,10 @@ extension SharePartition {
         }
     }
 
-    /// A record that kills its consumer takes its neighbours down with it. So from some deliveries on no more are given
-    /// out at once than half of their batch of the log, then a quarter, and on their last delivery each alone: else the
-    /// limit would end them all.
+    /// Acquires part of an available run, throttling redelivery to isolate poison records. A record that crashes its
+    /// consumer also fails the records delivered with it, and all of them would reach the delivery limit. From
+    /// `deliveriesSuspect` on, a member therefore gets at most half of the log batch, then a quarter, and so on. On its
+    /// last attempt, each record is delivered alone.
     private mutating func take(
         _ part: Range<Offset>, of run: DeliveryRun, for claim: inout ShareClaim
     ) {
@@ -89,7 +90,7 @@ extension SharePartition {
         if isLast { claim.close() }
     }
 
-    /// Records that nobody was given yet.
+    /// Acquires records that have never been delivered, subject to the in-flight limit.
     private mutating func takeNew(_ range: Range<Offset>, for claim: inout ShareClaim) {
         let inFlight = runs.isEmpty ? 0 : range.lowerBound - startOffset
         let room = min(Int64(settings.inFlightMax), Self.runsMax) - inFlight
@@ -105,14 +106,14 @@ extension SharePartition {
         claim.add(range.lowerBound..<end, 1)
     }
 
-    /// What is free in `range` is given to nobody any more: the log has it no longer, or nobody is to have it.
+    /// Archives the available records in `range`, because they are no longer in the log or must not be delivered.
     private mutating func archive(_ range: Range<Offset>) {
         guard !range.isEmpty, range.lowerBound < endOffset else { return }
         runs.change(range) { run in if run.isAvailable { run.state = .archived } }
         dropFinished()
     }
 
-    /// There is nothing to give out up to `offset`.
+    /// Advances `endOffset` to `offset`, skipping records that must not be delivered.
     private mutating func passOver(to offset: Offset) {
         guard offset > endOffset else { return }
         endOffset = offset

@@ -1,11 +1,12 @@
 public import Coordination
 public import Model
 
-/// What the next leader has to know. One write is under way at a time; what changes meanwhile shares the next one.
+/// Persistence of the delivery state. One write is in flight at a time, and changes made meanwhile share the next.
 extension SharePartition {
-    /// What to store now; nil while a write is under way, or if there is nothing new. `writeEnded` must follow.
+    /// Returns the next update to persist, or nil if a write is in flight or nothing has changed. After a non-nil
+    /// result, the caller must call `writeEnded`.
     ///
-    /// It tells the start as it will be when the write has succeeded, and nothing of what lies below it.
+    /// The update has the start offset that applies once the write succeeds, and omits all batches below it.
     public mutating func beginWrite() -> ShareWrite? {
         guard wantsWrite, sent == nil else { return nil }
         wantsWrite = false
@@ -28,7 +29,7 @@ extension SharePartition {
             startOffset: from, finishedCount: endOffset - from - liveCount, batches: batches)
     }
 
-    /// The write under way has ended. Answers whose words it was to store.
+    /// Completes the write in flight. Returns the tickets of the requests whose acknowledgements it carried.
     public mutating func writeEnded(isStored: Bool, now: Instant) -> [Ticket] {
         guard let tickets = sent else { preconditionFailure("a write ends once") }
         defer { assertInvariants() }
@@ -36,7 +37,7 @@ extension SharePartition {
         var free: Offset?
         var due: Instant?
         let deliveriesMax = settings.deliveriesMax
-        // What could not be told the next write tells.
+        // After a failure, the next write carries the unsaved changes.
         if !isStored { wantsWrite = true }
         runs.changeAll { run in
             let wasSent = run.saving == .sent
@@ -62,7 +63,7 @@ extension SharePartition {
         return tickets
     }
 
-    /// Whether a write is under way, or wanted.
+    /// True if a write is in flight or needed.
     public var isStoring: Bool { sent != nil || wantsWrite }
 
     func assertInvariants() {
@@ -75,13 +76,13 @@ extension SharePartition {
 }
 
 extension DeliveryRun {
-    /// Over and done, once the write that begins now has succeeded.
+    /// True if the run is acknowledged or archived, or will be once the write that starts now succeeds.
     fileprivate var willBeOver: Bool {
         if case .settling(_, let outcome, _) = state { return outcome != .available }
         return isOver
     }
 
-    /// What is news to the stored state; nil if nothing is.
+    /// The run's change that has not been sent for persistence yet, or nil if there is none.
     fileprivate var told: StateBatch? {
         switch state {
         case .settling(_, let outcome, isSent: false):
@@ -91,7 +92,7 @@ extension DeliveryRun {
         case .archived where isUnsaved:
             return StateBatch(first..<end, .archived, deliveries: deliveries)
         case .acquired where isUnsaved:
-            // Given out again meanwhile: stored is what was before.
+            // The records were acquired again before their release was persisted. Persist the released state.
             return StateBatch(first..<end, .available, deliveries: deliveries - 1)
         case .available, .acquired, .settling, .acknowledged, .archived:
             return nil
@@ -110,7 +111,7 @@ extension DeliveryRun {
 }
 
 extension [StateBatch] {
-    /// Adds a batch, or makes the last one longer.
+    /// Appends a batch, or extends the last one if the two are adjacent and have the same state and delivery count.
     fileprivate mutating func join(_ batch: StateBatch) {
         if let last, last.end == batch.first, last.outcome == batch.outcome,
             last.deliveries == batch.deliveries

@@ -1,54 +1,56 @@
 internal import Coordination
 public import Model
 
-/// What the leader of a partition knows of the deliveries to one share group (KIP-932): Kafka's *share-partition*.
+/// The delivery state that a partition leader keeps for one share group (KIP-932). Kafka's class has the same name.
 ///
 /// ```
 ///  log   ├──────────────┬───────────────────────────────┬──────────────►
-///        │ over and done│ in delivery: runs of records  │ not given out yet
+///        │ finished     │ in flight: runs of records    │ not delivered yet
 ///                   startOffset                      endOffset
 /// ```
 ///
-/// A value: the household tells it what happens, and does what it answers. Members are given records by a `ShareClaim`.
-/// What they say of them counts when it is stored: `beginWrite` tells what to store, one write after the other, so that
-/// they are stored in their order; what is said meanwhile shares the next one. That records were given out is not
-/// stored: the next leader gives them out again.
+/// This is a pure state machine: the driver reports events and acts on the results. Members acquire records through a
+/// `ShareClaim`. An acknowledgement takes effect once it is persisted. `beginWrite` returns the state to persist. Only
+/// one write is in flight at a time, which keeps writes in order, and changes made meanwhile share the next write.
+/// Acquisitions are not persisted, so a new leader delivers those records again.
 ///
-/// Records whose lock has run out, or whose member is gone, are free at once, and the state stored follows. Kafka has a
-/// member's records wait for the write.
+/// When a lock expires or its member leaves, the records become available immediately and the change is persisted
+/// afterwards. Kafka makes a member's records wait for that write.
 ///
-/// Invariants: runs lie between `startOffset` and `endOffset`; the first is not over; both offsets are equal exactly if
-/// there are no runs.
+/// Invariants: all runs lie between `startOffset` and `endOffset`. The first run is not finished (acknowledged or
+/// archived). The two offsets are equal if and only if there are no runs.
 public struct SharePartition: Sendable {
-    /// Records in delivery, whatever the settings say and however long a batch is: their state can be stored even if no
-    /// two neighbours share their fate.
+    /// The hard limit on in-flight records, regardless of settings and batch size. It ensures that the state can be
+    /// persisted even if every record is in a different state from its neighbours.
     public static let runsMax: Int64 = 40_000
 
-    /// The first record that is not over and done.
+    /// The share-partition start offset (SPSO): the first record that is neither acknowledged nor archived.
     public internal(set) var startOffset: Offset
-    /// Beyond all records that were ever given out.
+    /// The offset after the last record that has been delivered or skipped.
     public internal(set) var endOffset: Offset
-    /// Raised when an operator resets the group: what was known before does not count any more.
+    /// The state epoch. It increases when an operator resets the group's offsets, which invalidates earlier state.
     public let stateEpoch: Int32
     public var settings: ShareSettings
-    /// When a lock runs out, or earlier. Nil if there is none.
+    /// A time no later than the next lock expiry, or nil if no lock can expire.
     public internal(set) var nextDeadline: Instant?
 
     var runs = DeliveryRuns()
-    /// Below it nothing is available.
+    /// A search hint: no record below this offset is available.
     var searchFrom: Offset
 
-    /// Requests whose changes the next write stores, and those of the one under way.
+    /// The requests that wait for the next write (`gathering`) and for the write in flight (`sent`).
     var gathering: [Ticket] = []
     var sent: [Ticket]?
     var wantsWrite = false
 
-    /// Takes up what is stored.
+    /// Restores a share partition from its persisted state.
     ///
-    /// Between the batches stored lies what was given out and of which nothing is known: it is given out again.
+    /// Gaps between the persisted batches are records that were delivered with an unknown outcome. They become
+    /// available again.
     ///
-    /// - Parameter log: where the log begins and ends. One that was cut by an unclean election may end before what was
-    ///   stored.
+    /// - Parameter log: The start and end offsets of the log. After an unclean leader election, the log may end before
+    ///   the persisted state does.
+    /// - Throws: `ShareStateFault` if the persisted batches are inconsistent.
     public init(
         _ state: ShareState, log: ClosedRange<Offset>, settings: ShareSettings
     ) throws(ShareStateFault) {
@@ -81,13 +83,13 @@ public struct SharePartition: Sendable {
         endOffset = range.upperBound
     }
 
-    // MARK: Questions
+    // MARK: Queries
 
-    /// Records between the start and the end.
+    /// The number of offsets between `startOffset` and `endOffset`.
     public var inFlightCount: Int64 { endOffset - startOffset }
     public var runCount: Int { runs.all.count }
 
-    /// Where the next member reads: the first record that is free, or what was not given out yet.
+    /// The offset for the next fetch: the first available record, or `endOffset` if there is none.
     public var nextOffset: Offset {
         mutating get {
             var index = runs.index(from: searchFrom)
@@ -97,7 +99,7 @@ public struct SharePartition: Sendable {
         }
     }
 
-    /// Whether a member would be given something of a log that can be read up to `end`.
+    /// Returns true if a member could acquire records from a log that is readable up to `end`.
     public mutating func hasRecords(upTo end: Offset) -> Bool {
         let next = nextOffset
         return next < end && (next < endOffset || inFlightCount < settings.inFlightMax)

@@ -1,6 +1,6 @@
 public import Model
 
-/// A member of a share group.
+/// The group ID and member ID that identify a share group member.
 public struct ShareMember: Hashable, Sendable {
     public let group: Identifier
     public let id: Identifier
@@ -11,15 +11,15 @@ public struct ShareMember: Hashable, Sendable {
     }
 }
 
-/// Why a request does not count for a session.
+/// The reason why a request's share session is rejected.
 public enum ShareSessionRefusal: Error, Equatable {
-    /// There is no such session any more: the member begins another.
+    /// The session does not exist. The member must open a new one.
     case unknown
-    /// A request was lost, or came twice.
+    /// The session epoch is not the expected one, because a request was lost or duplicated.
     case wrongEpoch
-    /// All sessions that the broker may have are taken.
+    /// The broker has reached its limit of share sessions.
     case tooMany
-    /// The request that begins a session speaks of records that can only be another session's.
+    /// The request that opens a session carries acknowledgements, which can only belong to another session.
     case acknowledgesTooEarly
 
     public var code: ErrorCode {
@@ -32,21 +32,22 @@ public enum ShareSessionRefusal: Error, Equatable {
     }
 }
 
-/// The sessions in which members fetch from this broker (KIP-932): requests name only partitions that come or go.
+/// The share sessions of this broker (KIP-932). Within a session, requests list only added and removed partitions.
+/// Kafka's equivalent is `ShareSessionCache`.
 ///
-/// A session ends with its connection, or by the member's word; what its member had is then free for others.
+/// A session ends when the member or its connection closes it. The member's acquired records are then released.
 public struct ShareSessions: Sendable {
-    /// The epoch of a request that begins a session.
+    /// The session epoch of a request that opens a session.
     public static let firstEpoch: Int32 = 0
-    /// That of one that ends it.
+    /// The session epoch of a request that closes a session.
     public static let lastEpoch: Int32 = -1
 
-    /// Partitions of a session that the broker has not heard of: they may be new, and come with the next metadata.
+    /// The limit on unknown partitions per session. They may be new and appear with the next metadata update.
     static let expectedMax = 1000
 
     private struct Session {
         var epoch: Int32 = 1
-        /// Requests that asked for records, but for the first.
+        /// The number of fetches after the first. It determines the rotation of the partitions.
         var turn = 0
         var partitions: [PartitionKey] = []
         var known: Set<PartitionKey> = []
@@ -75,7 +76,7 @@ public struct ShareSessions: Sendable {
         }
     }
 
-    /// `group.share.max.share.sessions`.
+    /// The maximum number of sessions (`group.share.max.share.sessions`).
     public var countMax: Int
     private var sessions: [ShareMember: Session] = [:]
     private var members: [UInt64: [ShareMember]] = [:]
@@ -85,11 +86,11 @@ public struct ShareSessions: Sendable {
     public var count: Int { sessions.count }
     public var partitionCount: Int { sessions.values.reduce(0) { $0 + $1.partitions.count } }
 
-    /// Begins a session, in place of one that the member may have.
+    /// Opens a session, replacing any that the member already has, and returns its partitions.
     ///
     /// - Parameters:
-    ///   - connection: with which it ends.
-    ///   - exists: whether the broker has heard of a partition. Of others a session has no more than `expectedMax`.
+    ///   - connection: The connection whose closing ends the session.
+    ///   - exists: Returns whether the broker knows a partition. At most `expectedMax` unknown ones are kept.
     public mutating func begin(
         _ member: ShareMember, with partitions: [PartitionKey], on connection: UInt64,
         exists: (PartitionKey) -> Bool = { _ in true }
@@ -103,8 +104,8 @@ public struct ShareSessions: Sendable {
         return session.partitions
     }
 
-    /// The next request of a session. Answers all its partitions, another one first each time that it asks for records:
-    /// the first may leave no room for the others.
+    /// Validates and applies the next request of a session, and returns all of its partitions. The order rotates with
+    /// each fetch, so that the first partition cannot starve the others by filling every response.
     public mutating func advance(
         _ member: ShareMember, _ epoch: Int32, wantsRecords: Bool = true,
         adding more: [PartitionKey] = [], forgetting gone: [PartitionKey] = [],
@@ -124,10 +125,10 @@ public struct ShareSessions: Sendable {
 
     public func has(_ member: ShareMember) -> Bool { sessions[member] != nil }
 
-    /// The member goes. False if it had no session.
+    /// Closes a member's session. Returns false if it had none.
     public mutating func end(_ member: ShareMember) -> Bool { remove(member) }
 
-    /// A connection is gone, and with it whose sessions it carried: those are answered.
+    /// Removes the sessions of a closed connection and returns their members.
     public mutating func connectionClosed(_ connection: UInt64) -> [ShareMember] {
         let gone = members[connection] ?? []
         for member in gone { remove(member) }

@@ -1,31 +1,31 @@
 public import Configuration
 internal import Model
 
-/// What holds for the deliveries of a share group: its own settings, within the broker's bounds, or else what the
-/// broker says (KIP-932, 1240).
+/// The effective delivery settings of a share group: its overrides within the broker's bounds, or the broker defaults
+/// (KIP-932, KIP-1240).
 public struct ShareSettings: Equatable, Sendable {
-    /// Where a group begins that has no start offset (`share.auto.offset.reset`).
+    /// The initial position of a group that has no start offset (`share.auto.offset.reset`).
     public enum Beginning: Equatable, Sendable {
         case earliest
         case latest
-        /// With records as old as this.
+        /// Starts at the records that are this old (`by_duration`).
         case age(Duration)
     }
 
-    /// How long a member has records for itself.
+    /// The duration of an acquisition lock (`share.record.lock.duration.ms`).
     public var lock = Duration.seconds(30)
-    /// A record given back after so many deliveries is archived.
+    /// The delivery count limit. A record that is released after this many deliveries is archived.
     public var deliveriesMax = 5
-    /// Records of a partition between its start and its end; a batch that begins below the limit is taken whole.
+    /// The limit on in-flight records per partition. A batch that starts below the limit is acquired in full.
     public var inFlightMax = 2000
     public var beginning = Beginning.latest
     public var isReadCommitted = false
-    /// Whether members may hold records longer (KIP-1222).
+    /// Whether members may renew acquisition locks (KIP-1222).
     public var allowsRenewal = true
 
     public init() {}
 
-    /// - Parameter overrides: what the group has set for itself.
+    /// - Parameter overrides: The group's own configuration.
     public init(_ broker: BrokerSettings, overrides: [String: String]) {
         func text(_ name: String) -> String? {
             GroupOverrides.resolve(name, overrides: overrides, broker: broker)?.value
@@ -39,13 +39,12 @@ public struct ShareSettings: Equatable, Sendable {
         beginning = text("share.auto.offset.reset").flatMap(Beginning.init) ?? .latest
     }
 
-    /// From so many deliveries on, records are given out in ever smaller parts, to find the one that nobody can
-    /// process.
+    /// The delivery count from which records are redelivered in ever smaller sets, to isolate a poison record.
     var deliveriesSuspect: Int { max(2, (deliveriesMax + 1) / 2) }
 }
 
 extension ShareSettings.Beginning {
-    /// As `share.auto.offset.reset` spells it (KIP-1106); nil for anything else.
+    /// Parses a `share.auto.offset.reset` value (KIP-1106). Returns nil if it is invalid.
     init?(_ text: String) {
         switch text {
         case "earliest": self = .earliest

@@ -1,6 +1,6 @@
 public import Model
 
-/// What is stored of a share-partition: what the next leader begins with.
+/// The persisted state of a share partition, from which a new leader starts.
 public struct ShareState: Equatable, Sendable {
     public let stateEpoch: Int32
     public let startOffset: Offset
@@ -12,10 +12,10 @@ public struct ShareState: Equatable, Sendable {
         self.batches = batches
     }
 
-    /// What is left of it in a log that ends at `end`; nil if all is.
+    /// Returns the state truncated to a log that ends at `end`, or nil if no truncation is needed.
     ///
-    /// A log may end before what is stored if an unclean election has cut it, or if somebody has set the start beyond
-    /// it. The records that come to stand there are others: nobody has had them.
+    /// The state can extend beyond the log after an unclean leader election, or if the start offset was set past the
+    /// log end. Records later appended at those offsets are new and have never been delivered.
     public func cut(at end: Offset) -> ShareState? {
         guard startOffset > end || batches.contains(where: { $0.end > end }) else { return nil }
         var kept = batches.filter { $0.first < end }
@@ -24,7 +24,7 @@ public struct ShareState: Equatable, Sendable {
             stateEpoch: stateEpoch, startOffset: min(startOffset, end), batches: kept)
     }
 
-    /// It as the next write of a partition of which nothing else is stored.
+    /// The entire state as one write, for a share partition that has nothing else persisted.
     public var whole: ShareWrite {
         let finished = batches.filter { $0.outcome != .available }
         return ShareWrite(
@@ -33,10 +33,10 @@ public struct ShareState: Equatable, Sendable {
     }
 }
 
-/// Records of which the same is stored.
+/// A range of records that have the same persisted delivery state and delivery count.
 public struct StateBatch: Equatable, Sendable {
     public let first: Offset
-    /// The offset after the last.
+    /// The offset after the last record.
     public internal(set) var end: Offset
     public let outcome: DeliveryOutcome
     public let deliveries: Int16
@@ -49,17 +49,17 @@ public struct StateBatch: Equatable, Sendable {
     }
 }
 
-/// What is stored cannot be: batches overlap, or begin before the start.
+/// An error for corrupt persisted state: a batch is empty, overlaps another, or begins before the start offset.
 public struct ShareStateFault: Error, Equatable {
     public let batch: StateBatch
 
     init(_ batch: StateBatch) { self.batch = batch }
 }
 
-/// What is to be stored next.
+/// An update of a share partition's state, to be sent to the share coordinator.
 public struct ShareWrite: Equatable, Sendable {
     public let startOffset: Offset
-    /// Records from the start on that are over and done: what the group lags behind does not count them.
+    /// The number of acknowledged or archived records at or after the start offset. They do not count as lag.
     public let finishedCount: Int64
     public let batches: [StateBatch]
 

@@ -1,5 +1,5 @@
 extension Catalogue {
-    /// Fetches count as `Fetch`, and beside it as `FetchConsumer` or `FetchFollower`.
+    /// A fetch request is counted under `Fetch` and also under either `FetchConsumer` or `FetchFollower`.
     public static let requests = MetricDefinition(
         "kafka_network_requestmetrics_requests_total", .counter, labels: ["request", "version"],
         "Requests by API and version.")

@@ -1,5 +1,5 @@
-/// The one table of metrics. Names follow the rules by which Kafka's JMX beans usually reach Prometheus, so
-/// dashboards and alerts carry over; `martlet_…` are our own.
+/// The definitions of all metrics. Names follow the usual mapping from Kafka's JMX beans to Prometheus, so existing
+/// dashboards and alerts keep working. Metrics named `martlet_…` are specific to Martlet.
 public enum Catalogue {
     /// Every metric, in the table's order.
     public static let all: [MetricDefinition] = [

@@ -1,15 +1,15 @@
 private import Synchronization
 
-/// A count with one writer: the loop that asked for it. Any thread may read.
+/// A monotonic counter with a single writer, the event loop that registered it. Any thread may read it.
 ///
-/// One writer means that an increment is a load, an addition and a store, without a locked instruction.
-/// Every loop therefore asks for a cell of its own, and the registry adds them up.
+/// With a single writer, an increment needs no atomic read-modify-write instruction. Each loop therefore registers its
+/// own counter (a cell), and the registry sums the cells.
 public final class Counter: Sendable {
     private let cell = Atomic<Int64>(0)
 
     init() {}
 
-    /// Adds `amount`, which is not negative. Only on the owner's loop.
+    /// Adds `amount`, which must not be negative. Must be called on the owning loop.
     public func add(_ amount: Int64 = 1) {
         assert(amount >= 0, "a counter only grows")
         cell.store(cell.load(ordering: .relaxed) &+ amount, ordering: .relaxed)
@@ -19,18 +19,18 @@ public final class Counter: Sendable {
     public var value: Int64 { cell.load(ordering: .relaxed) }
 }
 
-/// A level with one writer: the loop that asked for it. Any thread may read.
+/// A gauge with a single writer, the event loop that registered it. Any thread may read it.
 public final class Gauge: Sendable {
     private let cell = Atomic<Int64>(0)
 
     init() {}
 
-    /// Only on the owner's loop.
+    /// Sets the value. Must be called on the owning loop.
     public func set(_ level: Int64) { cell.store(level, ordering: .relaxed) }
 
-    /// Adds `change`, which may be negative. Only on the owner's loop.
+    /// Adds `change`, which may be negative. Must be called on the owning loop.
     public func add(_ change: Int64) { set(value &+ change) }
 
-    /// The level now.
+    /// The current value.
     public var value: Int64 { cell.load(ordering: .relaxed) }
 }

@@ -1,11 +1,11 @@
 public import Bytes
 
-/// Prometheus' text format, version 0.0.4.
+/// An encoder for the Prometheus text exposition format, version 0.0.4.
 public enum Exposition {
-    /// The Content-Type of what `render` makes.
+    /// The Content-Type of the output of `render`.
     public static let contentType = "text/plain; version=0.0.4; charset=utf-8"
 
-    /// All samples, those of one metric together, sorted by name and labels: two scrapes compare line by line.
+    /// Renders the samples sorted by metric name and labels, so that two scrapes can be compared line by line.
     public static func render(_ samples: [MetricSample]) -> SharedBytes {
         var writer = ByteWriter(capacity: 256 + samples.count * 96)
         let sorted = samples.sorted { a, b in
@@ -61,7 +61,7 @@ public enum Exposition {
         return "\(value)"
     }
 
-    /// A topic's name cannot hold these, a client's id can.
+    /// Escapes backslashes, quotes and newlines. Topic names cannot contain them, but client IDs can.
     private static func escaped(_ text: String) -> String {
         guard text.utf8.contains(where: { $0 == 0x5C || $0 == 0x22 || $0 == 0x0A }) else {
             return text

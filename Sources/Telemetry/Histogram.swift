@@ -1,13 +1,13 @@
 public import Model
 private import Synchronization
 
-/// How values of one kind are spread: times in nanoseconds, sizes in bytes.
+/// A histogram of durations in nanoseconds or of sizes in bytes.
 ///
-/// A value falls into one of sixteen equal parts of its power of two, so a quantile is at most 6.25 % off.
-/// Count and sum are kept for ever. Quantiles describe the window that fills and the one before it, that is
-/// the last one to two minutes: a bad hour yesterday must not hide in today's median.
+/// Each power of two is divided into 16 buckets, so a quantile's error is at most 6.25%. The count and sum are
+/// cumulative. Quantiles cover only the current and the previous window, that is, the last one to two minutes, so that
+/// old values do not distort them.
 public final class Histogram: Sendable {
-    /// How long values count in the quantiles, at least.
+    /// The window length, which is the minimum time for which a value affects the quantiles.
     static let window = Duration.seconds(60)
 
     private struct State {
@@ -23,7 +23,7 @@ public final class Histogram: Sendable {
                 return
             }
             guard now >= end else { return }
-            // Silence for more than a window leaves nothing recent.
+            // If a whole window has passed without activity, the old values are no longer recent.
             previous = now - end < Histogram.window ? current : HistogramBuckets()
             current = HistogramBuckets()
             windowEnd = now + Histogram.window
@@ -34,7 +34,7 @@ public final class Histogram: Sendable {
 
     init() {}
 
-    /// Counts `value`; negative ones count as zero.
+    /// Records `value`. A negative value is recorded as zero.
     public func record(_ value: Int64, at now: Instant) {
         state.withLock { state in
             state.turn(to: now)
@@ -45,12 +45,12 @@ public final class Histogram: Sendable {
         }
     }
 
-    /// Counts a length of time.
+    /// Records a duration in nanoseconds.
     public func record(_ time: Duration, at now: Instant) {
         record(time.inNanoseconds, at: now)
     }
 
-    /// What was counted so far.
+    /// Returns the cumulative count and sum, and the distribution of recent values.
     public func summary(at now: Instant) -> HistogramSummary {
         state.withLock { state in
             state.turn(to: now)
@@ -61,9 +61,9 @@ public final class Histogram: Sendable {
     }
 }
 
-/// Count, sum and recent spread of values; several cells of a series merge into one.
+/// A histogram snapshot with the count, sum and recent distribution. The snapshots of a series are merged into one.
 public struct HistogramSummary: Sendable {
-    /// The quantiles that dashboards made for Kafka ask for.
+    /// The quantiles that Kafka dashboards expect.
     static let quantiles = [0.5, 0.75, 0.95, 0.98, 0.99, 0.999]
 
     public private(set) var count: Int64 = 0
@@ -84,11 +84,11 @@ public struct HistogramSummary: Sendable {
         recent.merge(other.recent)
     }
 
-    /// The value that the share `quantile` of recent values does not exceed; 0 without values.
+    /// Returns the given quantile (0 to 1) of the recent values, or 0 if there are none.
     public func quantile(_ quantile: Double) -> Int64 { recent.quantile(quantile) }
 }
 
-/// Counts by magnitude: sixteen buckets for each power of two.
+/// Log-linear bucket counts, with 16 buckets for each power of two.
 struct HistogramBuckets: Sendable {
     private static let subBits = 4
     private var counts: [UInt32] = []

@@ -1,6 +1,6 @@
 private import Synchronization
 
-/// One logger. Fields are made only when the line is written.
+/// A named logger. Fields are evaluated only if the line is written.
 public final class Log: Sendable {
     public let name: String
     private let threshold: Atomic<Int>
@@ -12,7 +12,7 @@ public final class Log: Sendable {
         self.output = output
     }
 
-    /// The least level that is written.
+    /// The minimum level that is written.
     public internal(set) var level: LogLevel {
         get { LogLevel(rawValue: threshold.load(ordering: .relaxed)) ?? .info }
         set { threshold.store(newValue.rawValue, ordering: .relaxed) }
@@ -31,8 +31,8 @@ public final class Log: Sendable {
         output.write(level, event, fields())
     }
 
-    /// Writes what a peer caused, once per interval for this event and peer; the next line tells how many
-    /// were held back. `peer` is a class of peers (an address without its port): it bounds the table.
+    /// Writes an event that a peer caused, rate-limited to one line per interval for each event and peer. The next line
+    /// reports how many were suppressed. `peer` must have low cardinality, such as an address without its port.
     public func write(
         _ level: LogLevel, _ event: String, peer: String,
         _ fields: @autoclosure () -> LogFields = [:]
@@ -50,7 +50,7 @@ public final class Log: Sendable {
     public func warn(_ event: String, _ fields: @autoclosure () -> LogFields = [:]) {
         write(.warn, event, fields())
     }
-    /// A human must act.
+    /// Logs an event that requires operator action.
     public func error(_ event: String, _ fields: @autoclosure () -> LogFields = [:]) {
         write(.error, event, fields())
     }

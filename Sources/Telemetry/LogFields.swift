@@ -1,6 +1,6 @@
 internal import Model
 
-/// What happened to whom, in the order written: `["partition": partition, "epoch": 7]`.
+/// The ordered key-value fields of a log event, such as `["partition": partition, "epoch": 7]`.
 public struct LogFields: Sendable, ExpressibleByDictionaryLiteral {
     private(set) var pairs: [(key: String, value: String)] = []
 
@@ -24,11 +24,11 @@ public struct LogFields: Sendable, ExpressibleByDictionaryLiteral {
 }
 
 extension LogFields {
-    /// Bytes of one value that are kept: no peer may fill the disk through the log.
+    /// The length in bytes at which a value is truncated, so that a peer cannot fill the disk through the log.
     private static let valueMax = 1024
 
-    /// ` key=value …` with a leading blank. Values with blanks, quotes or control characters are quoted, so
-    /// that no peer can forge a line.
+    /// Appends ` key=value` for each field. Values with spaces, quotes or control characters are quoted and escaped to
+    /// prevent log injection.
     func write(to line: inout String) {
         for (key, value) in pairs {
             line += " \(key)=\(Self.quoted(value))"

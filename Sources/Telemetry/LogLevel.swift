@@ -1,16 +1,16 @@
-/// How much an event matters. `error` means that a human must act.
+/// The severity of a log event. `error` means that an operator must act.
 public enum LogLevel: Int, Comparable, Sendable, CaseIterable {
     case trace
     case debug
     case info
     case warn
     case error
-    /// As a logger's level: nothing is written.
+    /// Disables a logger.
     case off
 
     public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
 
-    /// As it is written, and as broker-logger configurations say it (KIP-412).
+    /// The name used in log lines and in broker logger configurations (KIP-412).
     public var name: String {
         switch self {
         case .trace: "TRACE"
@@ -22,7 +22,7 @@ public enum LogLevel: Int, Comparable, Sendable, CaseIterable {
         }
     }
 
-    /// Kafka's `FATAL` is our `error`. Nil for another word.
+    /// Parses a level name, mapping Kafka's `FATAL` to `error`. Returns nil for an unknown name.
     public init?(name: String) {
         let upper = name.uppercased()
         guard

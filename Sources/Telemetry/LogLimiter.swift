@@ -1,15 +1,15 @@
 internal import Model
 private import Synchronization
 
-/// Keeps strangers from filling the log: of one event caused by one class of peers, one line per interval.
+/// A rate limiter that prevents peers from flooding the log. It allows one line per interval for each event and peer.
 final class LogLimiter: Sendable {
-    /// Milliseconds between two lines of one event and peer.
+    /// The minimum number of milliseconds between two lines for the same event and peer.
     static let interval: Int64 = 10_000
-    /// Pairs of event and peer remembered; beyond it all new peers share one entry.
+    /// The maximum number of tracked (event, peer) pairs. Beyond it, new peers share one entry per event.
     static let entriesMax = 1024
 
     enum Verdict: Equatable {
-        /// Write it, and that so many were held back since the last.
+        /// The line may be written. `suppressed` is the number of lines dropped since the previous one.
         case admitted(suppressed: Int)
         case suppressed
     }
@@ -56,7 +56,7 @@ final class LogLimiter: Sendable {
         }
     }
 
-    /// Counts whose interval is over, sorted; their entries are forgotten.
+    /// Removes the entries whose interval has elapsed and returns their nonzero suppression counts, sorted.
     func takeSuppressed(at now: Timestamp) -> [Report] {
         entries.withLock { entries in
             var reports: [Report] = []
@@ -72,7 +72,7 @@ final class LogLimiter: Sendable {
         }
     }
 
-    /// A wall clock that was set back ends the interval too.
+    /// Whether the entry's interval has elapsed. A backward jump of the wall clock also ends the interval.
     private static func isOver(_ entry: Entry, at now: Timestamp) -> Bool {
         now < entry.since || now.rawValue - entry.since.rawValue >= interval
     }

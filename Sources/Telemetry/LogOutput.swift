@@ -1,6 +1,6 @@
 internal import Model
 
-/// Where all loggers of a node write: it stamps, bounds and hands on.
+/// The output shared by a node's loggers. It adds timestamps, applies rate limits and passes lines to the sink.
 final class LogOutput: Sendable {
     private let clock: @Sendable () -> Timestamp
     private let sink: @Sendable (String) -> Void
@@ -24,7 +24,7 @@ final class LogOutput: Sendable {
         write(level, event, fields, at: clock())
     }
 
-    /// Writes the first of its kind; later ones of an interval are counted.
+    /// Writes the first line per interval for this event and peer, and only counts the later ones.
     func writeLimited(
         _ level: LogLevel, _ event: String, peer: String, _ fields: () -> LogFields
     ) {

@@ -1,13 +1,13 @@
 public import Model
 private import Synchronization
 
-/// A node's log: where lines go, what time it is, and how much each logger writes.
+/// A node's logging system, which holds the sink, the clock and the level of each logger.
 ///
-/// A line is an event with fields, `2026-11-21T09:00:00.123Z INFO leaderElected partition=orders-3 epoch=7`.
-/// The sink gets whole lines without their end, possibly from several threads at once. Levels can change
-/// while the node runs (KIP-412); a logger without a level of its own follows `root`.
+/// A line is an event with fields, such as `2026-11-21T09:00:00.123Z INFO leaderElected partition=orders-3 epoch=7`.
+/// The sink receives complete lines without a newline and may be called concurrently. Levels can change at run time
+/// (KIP-412). A logger without its own level inherits the level of `root`.
 public final class Logging: Sendable {
-    /// The logger that all others follow.
+    /// The name of the root logger, whose level the other loggers inherit.
     public static let root = "root"
 
     private struct State {
@@ -27,7 +27,7 @@ public final class Logging: Sendable {
         output = LogOutput(clock: clock, sink: sink)
     }
 
-    /// The logger of that name, made if need be.
+    /// Returns the logger named `name`, creating it if necessary.
     public func log(_ name: String) -> Log {
         state.withLock { state in
             if let log = state.logs[name] { return log }
@@ -37,8 +37,7 @@ public final class Logging: Sendable {
         }
     }
 
-    /// Sets the level of a logger, or of all that have none of their own with `root`. Nil gives a logger's
-    /// own level up.
+    /// Sets the level of a logger. The level of `root` applies to all loggers without their own. Nil resets the level.
     public func setLevel(_ name: String, _ level: LogLevel?) {
         state.withLock { state in
             if name == Self.root {
@@ -60,6 +59,6 @@ public final class Logging: Sendable {
         }
     }
 
-    /// Writes the counts of events held back so far whose interval is over; call it now and then.
+    /// Logs the number of suppressed events for each elapsed rate-limit interval. Call this method periodically.
     public func reportSuppressed() { output.reportSuppressed() }
 }

@@ -1,16 +1,16 @@
-/// One row of the catalogue: what a metric is called, what it means, which labels it may carry.
+/// The definition of a metric in `Catalogue`: its name, kind, labels and help text.
 public struct MetricDefinition: Sendable {
     public enum Kind: Sendable {
-        /// Only grows, while the process lives.
+        /// A value that only increases during the lifetime of the process.
         case counter
-        /// Goes up and down. Cells of one series, one per loop, are added up.
+        /// A value that can increase or decrease. The per-loop cells of a series are summed.
         case gauge
-        /// As a gauge, but of several cells the largest counts: lags.
+        /// A gauge that reports the maximum of its cells instead of the sum, as used for lag.
         case maximum
-        /// Count, sum and quantiles of recent values, times `scale`.
+        /// A count, a sum and quantiles of recent values. The sum and quantiles are multiplied by `scale`.
         case summary(scale: Double)
 
-        /// What its series are filled with.
+        /// The type of cell that records this kind of metric.
         var cell: Cell {
             switch self {
             case .counter: .counter
@@ -26,7 +26,7 @@ public struct MetricDefinition: Sendable {
 
     public let name: String
     public let kind: Kind
-    /// In the order in which values are given. A series may leave out the last ones.
+    /// The label names, in the order in which their values are passed. A series may omit trailing labels.
     public let labels: [String]
     public let help: String
 
@@ -38,7 +38,7 @@ public struct MetricDefinition: Sendable {
     }
 }
 
-/// What a metric measured, ready to be shown.
+/// The value of one metric series at scrape time.
 public struct MetricSample: Sendable {
     public enum Value: Sendable {
         case integer(Int64)
@@ -47,11 +47,11 @@ public struct MetricSample: Sendable {
     }
 
     public let metric: MetricDefinition
-    /// Values of the definition's first labels.
+    /// The label values, in the order of the definition's labels. Trailing labels may be omitted.
     public let labels: [String]
     public let value: Value
 
-    /// A sample of a gauge or counter that is computed when somebody asks.
+    /// Creates a gauge or counter sample whose value is computed at scrape time.
     public init(_ metric: MetricDefinition, _ labels: [String] = [], _ value: Int64) {
         self.init(metric, labels, .integer(value))
     }

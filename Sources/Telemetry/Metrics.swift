@@ -1,13 +1,13 @@
 public import Model
 private import Synchronization
 
-/// A node's metrics. Loops ask once for their cells and write them without a lock; whoever answers a scrape
-/// takes a snapshot of all cells and may add samples it has computed itself.
+/// A node's metrics registry. Each event loop registers its own cells (counters, gauges and histograms) once and
+/// updates them directly. The scrape handler takes a snapshot of all cells and may add computed samples.
 ///
-/// Cells asked for with the same metric and labels form one series. Asking, retiring and reading take the
-/// lock; counting does not.
+/// Cells with the same metric and labels form one series. Registering, retiring and reading take the registry's lock,
+/// but updating a cell does not.
 public final class Metrics: Sendable {
-    /// Series a node holds at most; beyond it cells still count, but nobody sees them.
+    /// The maximum number of series per node. Cells of further series still work but are not exported.
     public static let seriesMax = 200_000
 
     private struct Key: Hashable {
@@ -18,7 +18,7 @@ public final class Metrics: Sendable {
     private struct Series {
         let metric: MetricDefinition
         let labels: [String]
-        /// What retired counters had counted: a counter never goes back.
+        /// The total of the retired counters, kept so that the series never decreases.
         var retired: Int64 = 0
         var counters: [Counter] = []
         var gauges: [Gauge] = []
@@ -29,38 +29,38 @@ public final class Metrics: Sendable {
 
     public init() {}
 
-    /// A new cell of the counter `metric` with the values of its first labels.
+    /// Registers and returns a new counter for `metric` with the given label values.
     public func counter(_ metric: MetricDefinition, _ labels: String...) -> Counter {
         let cell = Counter()
         update(metric, .counter, labels) { $0.counters.append(cell) }
         return cell
     }
 
-    /// Has a cell count in another series of its metric too: one for all, beside one for each kind.
+    /// Adds an existing counter to another series, such as a total that is exported next to the per-label series.
     public func join(_ cell: Counter, _ metric: MetricDefinition, _ labels: String...) {
         update(metric, .counter, labels) { $0.counters.append(cell) }
     }
 
-    /// A new cell of the gauge or maximum `metric` with the values of its first labels.
+    /// Registers and returns a new gauge for `metric` (a gauge or maximum) with the given label values.
     public func gauge(_ metric: MetricDefinition, _ labels: String...) -> Gauge {
         let cell = Gauge()
         update(metric, .gauge, labels) { $0.gauges.append(cell) }
         return cell
     }
 
-    /// A new cell of the summary `metric` with the values of its first labels.
+    /// Registers and returns a new histogram for the summary `metric` with the given label values.
     public func histogram(_ metric: MetricDefinition, _ labels: String...) -> Histogram {
         let cell = Histogram()
         update(metric, .histogram, labels) { $0.histograms.append(cell) }
         return cell
     }
 
-    /// The same for a summary.
+    /// Adds an existing histogram to another series.
     public func join(_ cell: Histogram, _ metric: MetricDefinition, _ labels: String...) {
         update(metric, .histogram, labels) { $0.histograms.append(cell) }
     }
 
-    /// Gives a cell back; its count stays in the series.
+    /// Unregisters a counter and keeps its count in the series.
     public func retire(_ counter: Counter, of metric: MetricDefinition, _ labels: String...) {
         update(metric, .counter, labels) { series in
             guard let index = series.counters.firstIndex(where: { $0 === counter }) else { return }
@@ -69,7 +69,7 @@ public final class Metrics: Sendable {
         }
     }
 
-    /// Gives a cell back with its count, for its topic is gone; a series without any is forgotten.
+    /// Unregisters a counter and drops its count, as for a deleted topic. A series without counters is removed.
     public func remove(_ counter: Counter, of metric: MetricDefinition, _ labels: String...) {
         let key = Key(name: metric.name, labels: labels)
         series.withLock { table in
@@ -78,14 +78,14 @@ public final class Metrics: Sendable {
         }
     }
 
-    /// Gives a cell back; a series without any is forgotten.
+    /// Unregisters a gauge. A series without gauges is removed.
     public func retire(_ gauge: Gauge, of metric: MetricDefinition, _ labels: String...) {
         update(metric, .gauge, labels) { $0.gauges.removeAll { $0 === gauge } }
         let key = Key(name: metric.name, labels: labels)
         series.withLock { if $0[key]?.gauges.isEmpty == true { $0[key] = nil } }
     }
 
-    /// Forgets a series with all its cells: its topic or listener is gone.
+    /// Removes a series and all its cells, for example when its topic or listener is deleted.
     public func remove(_ metric: MetricDefinition, _ labels: String...) {
         let key = Key(name: metric.name, labels: labels)
         series.withLock { $0[key] = nil }
@@ -104,7 +104,7 @@ public final class Metrics: Sendable {
         }
     }
 
-    /// What all cells say, in no particular order; `Exposition` sorts.
+    /// Returns the current value of every series in unspecified order. `Exposition` sorts them.
     public func snapshot(at now: Instant) -> [MetricSample] {
         let all = series.withLock { Array($0.values) }
         return all.map { series in

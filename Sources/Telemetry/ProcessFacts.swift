@@ -1,10 +1,10 @@
-/// What the operating system says of this process. The door asks, Telemetry shows.
+/// The resource usage of this process. The executable reads it from the operating system, and this module exports it.
 public struct ProcessFacts: Sendable {
     public var cpuSeconds: Double
     public var residentBytes: Int64
     public var openFiles: Int64
     public var openFilesMax: Int64
-    /// Seconds since 1970.
+    /// The process start time in seconds since the Unix epoch.
     public var startTime: Double
 
     public init(
@@ -18,7 +18,7 @@ public struct ProcessFacts: Sendable {
         self.startTime = startTime
     }
 
-    /// Under the names that every Prometheus client uses.
+    /// The values as samples with the standard Prometheus process metric names.
     public var samples: [MetricSample] {
         [
             MetricSample(Catalogue.processCPU, [], .real(cpuSeconds)),

@@ -1,7 +1,7 @@
 public import Model
 
 extension Timestamp {
-    /// `2026-11-21T09:00:00.123Z`.
+    /// The timestamp in ISO 8601 format, such as `2026-11-21T09:00:00.123Z`.
     public var iso8601: String {
         let day: Int64 = 86_400_000
         let days = rawValue >= 0 ? rawValue / day : (rawValue - day + 1) / day
@@ -13,7 +13,7 @@ extension Timestamp {
             + ".\(Self.padded(inDay % 1000, 3))Z"
     }
 
-    /// The Gregorian date, by eras of 400 years that begin in March: leap days come last.
+    /// Returns the Gregorian date. The algorithm uses 400-year eras that start in March, so a leap day ends its year.
     private static func civil(daysSince1970: Int64) -> (year: Int64, month: Int64, day: Int64) {
         let days = daysSince1970 + 719_468
         let era = (days >= 0 ? days : days - 146_096) / 146_097

@@ -1,8 +1,8 @@
 internal import Model
 
-/// What a user wants of `acls`, checked.
+/// The validated arguments of `kafka-acls`: the ACLs to add, remove or list.
 struct AccessRequest {
-    /// The rules of one resource; without any, all that it has are meant.
+    /// The ACLs of one resource. If `rules` is empty, the part selects all ACLs of the resource.
     struct Part {
         let resource: AccessRule.Resource
         let rules: [AccessRule]
@@ -21,11 +21,11 @@ struct AccessRequest {
         }
     }
 
-    /// What is to be added or removed.
+    /// The ACLs to add or remove, grouped by resource.
     let parts: [Part]
-    /// What is shown in the end.
+    /// The filters that select the ACLs to list.
     let listed: [AccessFilter]
-    /// Only rules about them are shown, if there are any.
+    /// If not empty, only the ACLs of these principals are listed.
     let principals: [Identifier]
 
     private static let kinds: [(flag: String, kind: AccessResourceKind)] = [
@@ -64,7 +64,7 @@ struct AccessRequest {
         var parts: [Part] = []
         for resource in resources {
             let operations = try Self.operations(arguments, resource.kind)
-            // What a producer or consumer needs nothing of is left as it is.
+            // Skip a resource on which `--producer` or `--consumer` requires no operation.
             guard !operations.isEmpty else { continue }
             parts.append(
                 Part(
@@ -151,7 +151,8 @@ struct AccessRequest {
         return rules
     }
 
-    /// What producers and consumers need of a resource, which may be nothing, or what was asked for.
+    /// Returns the operations that `--producer` and `--consumer` require on a resource type, which may be none. Without
+    /// those flags, returns the operations of `--operation`.
     private static func operations(
         _ arguments: Arguments, _ kind: AccessResourceKind
     ) throws(ToolFailure) -> [AccessOperation] {
@@ -193,7 +194,7 @@ struct AccessRequest {
 // MARK: Names as Kafka prints them
 
 extension RawRepresentable where Self: Sendable, RawValue == Int8 {
-    /// `describeConfigs` as `DESCRIBE_CONFIGS`.
+    /// The case name in upper snake case, such as `DESCRIBE_CONFIGS` for `describeConfigs`.
     fileprivate var constantName: String {
         var text = ""
         var wasLower = false
@@ -209,7 +210,7 @@ extension RawRepresentable where Self: Sendable, RawValue == Int8 {
 extension AccessResourceKind {
     var text: String { constantName }
 
-    /// What can be done to it, all of it included.
+    /// The operations that are valid for this resource type, including `all`.
     fileprivate var operations: [AccessOperation] {
         switch self {
         case .topic:

@@ -1,7 +1,7 @@
 internal import Client
 internal import Model
 
-/// `kafka-acls`: who may do what.
+/// The `kafka-acls` tool, which adds, removes and lists ACLs (Kafka's `AclCommand`).
 enum Acls: Tool {
     static let name = "acls"
     static let summary = "Add, remove or list ACLs."
@@ -94,7 +94,7 @@ enum Acls: Tool {
         _ plan: [AccessRequest.Part], _ admin: Admin
     ) async throws(ToolFailure) {
         for part in plan {
-            // Together, as one of them may be what lets this client remove the others.
+            // Delete the ACLs in one request, because one of them may authorize this client to delete the others.
             _ = try await reporting { () async throws(ClientError) in
                 try await admin.deleteAccessRules(part.filters)
             }

@@ -2,7 +2,8 @@ internal import Client
 internal import Model
 internal import Wire
 
-/// `kafka-broker-api-versions`: what each server speaks, and which version a client would use.
+/// The `kafka-broker-api-versions` tool, which lists the API versions that each node supports and the version that this
+/// client would use.
 enum BrokerApiVersions: Tool {
     static let name = "broker-api-versions"
     static let summary = "List the API versions that each broker supports."
@@ -63,7 +64,7 @@ enum BrokerApiVersions: Tool {
         return node.jsonValue.merging(["rack": node.rack, "isFenced": node.isFenced, "apis": apis])
     }
 
-    /// One line for each API, ascending by key; those of the client that are not offered too.
+    /// Returns one line per API, sorted by API key. APIs that only the client supports are marked `UNSUPPORTED`.
     static func lines(_ versions: NodeApiVersions, isController: Bool) -> [String] {
         let offered = versions.entries.sorted { $0.key < $1.key }
         var lines: [(key: Int16, text: String)] = offered.map { entry in

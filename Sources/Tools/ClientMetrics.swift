@@ -2,7 +2,8 @@ internal import Client
 internal import Model
 internal import Platform
 
-/// `kafka-client-metrics`: subscriptions to metrics of clients, which are settings like others (KIP-714).
+/// The `kafka-client-metrics` tool, which manages client metrics subscriptions (KIP-714). Each subscription is a config
+/// resource.
 enum ClientMetrics: Tool {
     static let name = "client-metrics"
     static let summary = "Manage client metrics subscriptions. No metrics are collected yet."
@@ -57,7 +58,7 @@ enum ClientMetrics: Tool {
             ("metrics", "metrics"), ("interval", "interval.ms"), ("match", "match"),
         ]
         let changes = settings.compactMap { flag, key in
-            // An empty value takes the setting back.
+            // An empty value deletes the config.
             arguments.value(flag).map { $0.isEmpty ? ConfigChange.delete(key) : .set(key, $0) }
         }
         guard !changes.isEmpty else {
@@ -82,7 +83,7 @@ enum ClientMetrics: Tool {
         return [name]
     }
 
-    /// The settings that are set on a subscription.
+    /// Returns the dynamic configs of a subscription.
     private static func configs(
         of name: String, _ admin: Admin
     ) async throws(ToolFailure) -> [ConfigEntry] {

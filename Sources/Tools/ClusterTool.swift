@@ -1,7 +1,7 @@
 internal import Client
 internal import Model
 
-/// `kafka-cluster`: the cluster's id, its nodes, and brokers that are gone for good.
+/// The `kafka-cluster` tool, which prints the cluster ID, lists nodes and unregisters decommissioned brokers.
 enum ClusterTool: Tool {
     static let name = "cluster"
     static let summary = "Show the cluster id, list nodes or unregister a broker."
@@ -82,7 +82,7 @@ enum ClusterTool: Tool {
         return ["nodes": described]
     }
 
-    /// One row for each node. Controllers are never fenced.
+    /// Returns a table with one row per node. Controllers have no STATE column, because they are never fenced.
     static func endpoints(_ nodes: [NodeDescription], ofControllers: Bool) -> [String] {
         let hosts = GroupReport.width(nodes.map(\.address.host), least: 0)
         let racks = GroupReport.width(nodes.map { ($0.rack ?? "null").text }, least: 0)

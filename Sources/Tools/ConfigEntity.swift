@@ -1,23 +1,23 @@
 internal import Client
 internal import Model
 
-/// What `kafka-configs` is to look at: a kind of thing and, if one was given, its name.
+/// The entity that `kafka-configs` describes or alters: an entity type and an optional name.
 struct ConfigEntity: Sendable {
     let kind: ConfigResource.Kind
-    /// Nil: none was given; empty: the default of all.
+    /// The entity name. Nil if no name was given, and empty for the cluster-wide default entity.
     let name: String?
-    /// As messages call one of it.
+    /// The singular name of the entity type, for messages.
     let singular: String
-    /// As `--entity-type` calls it.
+    /// The plural name of the entity type, as `--entity-type` accepts it.
     let plural: String
 
     private struct Row {
         let kind: ConfigResource.Kind
         let singular: String
         let plural: String
-        /// The flag that is type and name in one.
+        /// The shorthand flag that specifies both type and name, such as `--topic`.
         let short: String
-        /// The flag for the default of all.
+        /// The shorthand flag for the default entity, such as `--broker-defaults`.
         let shortDefault: String?
     }
 
@@ -49,7 +49,7 @@ struct ConfigEntity: Sendable {
         }
         + QuotaConfigs.shortFlags
 
-    /// Whether a short form names something.
+    /// Returns true if the arguments select an entity with a shorthand flag.
     static func isShort(_ arguments: Arguments) -> Bool {
         rows.contains { row in
             arguments.has(row.short) || row.shortDefault.map(arguments.has) ?? false

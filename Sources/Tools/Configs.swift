@@ -3,7 +3,8 @@ internal import Configuration
 internal import Model
 internal import Platform
 
-/// `kafka-configs`: shows and changes configuration of topics, brokers, loggers, client metrics and groups.
+/// The `kafka-configs` tool, which describes and alters the configs of topics, brokers, loggers, client metrics and
+/// groups (Kafka's `ConfigCommand`).
 enum Configs: Tool {
     static let name = "configs"
     static let summary = "Describe or alter configurations, quotas and SCRAM credentials."
@@ -39,7 +40,8 @@ enum Configs: Tool {
             return try await runQuotas(action, subject, arguments, host)
         }
         let entity = try ConfigEntity(arguments)
-        // Controllers list no topics: what is not there is told by the answer.
+        // Controllers cannot list topics, so with `--bootstrap-controller` the config response reports an unknown
+        // topic.
         let checksTopic = entity.kind == .topic && !arguments.has("bootstrap-controller")
         if action == "alter" {
             let changes = try changes(arguments, host)
@@ -155,12 +157,12 @@ enum Configs: Tool {
         }
     }
 
-    /// The entities to describe: the named one, the default, or all.
+    /// Returns the names of the entities to describe: the named entity, the default entity, or all entities.
     private static func names(
         _ entity: ConfigEntity, _ admin: Admin, asksBroker: Bool
     ) async throws(ToolFailure) -> [Identifier] {
         switch entity.kind {
-        // Brokers of every age list topics.
+        // List topics with a Metadata request, which older brokers also support.
         case .topic where entity.name == nil && asksBroker:
             return try await reporting { () async throws(ClientError) in
                 try await admin.listTopics().map(\.name)
@@ -177,7 +179,8 @@ enum Configs: Tool {
             }
             let ids = cluster.nodes.map { Identifier(node: $0.id) }
             if let name = entity.name.map(Identifier.init) {
-                // Only the broker itself knows, and one that is not there would be waited for.
+                // Only the broker itself can describe its configs, and a request to an absent broker would wait until
+                // it times out.
                 guard ids.contains(name) else {
                     throw .failed(
                         "Broker \(name) does not run; those that do are \(ids.joined(separator: ", "))"
@@ -228,7 +231,7 @@ enum Configs: Tool {
             + "synonyms={\(synonyms.joined(separator: ", "))}"
     }
 
-    // MARK: Changing
+    // MARK: Altering
 
     private static func alter(
         _ entity: ConfigEntity, _ changes: [ConfigChange], _ admin: Admin, _ host: ToolHost,
@@ -250,7 +253,7 @@ enum Configs: Tool {
                 : "Completed updating config for \(entity.singular) \(name).")
     }
 
-    /// What is not set cannot be reset: it is a slip of the pen.
+    /// Rejects the deletion of a config that is not set on the entity, because the name is probably mistyped.
     private static func checkRemoved(
         _ changes: [ConfigChange], from entity: ConfigEntity, named name: Identifier, _ admin: Admin
     ) async throws(ToolFailure) {
@@ -294,7 +297,7 @@ enum Configs: Tool {
         return changes
     }
 
-    /// `k=v,k=[a,b]`: commas inside brackets belong to the value.
+    /// Parses the value of `--add-config`, such as `k=v,k=[a,b]`. Commas inside brackets belong to the value.
     static func additions(_ text: String) throws(ToolFailure) -> [ConfigChange] {
         var parts: [String] = []
         var part = ""

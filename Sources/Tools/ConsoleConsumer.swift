@@ -5,7 +5,7 @@ internal import Model
 internal import Platform
 internal import Records
 
-/// `kafka-console-consumer`: prints the records of topics.
+/// The `kafka-console-consumer` tool, which consumes records and prints them to standard output.
 enum ConsoleConsumer: Tool {
     static let name = "console-consumer"
     static let summary = "Consume records and print them to standard output."
@@ -60,7 +60,7 @@ enum ConsoleConsumer: Tool {
         if let level = arguments.value("isolation-level") {
             settings.isolationLevel = try ConsumerConfiguration.isolation(level)
         }
-        // Its time limit is for records, not for the cluster.
+        // In this tool, `--timeout-ms` limits the wait for records, not the wait for the cluster.
         let asked = arguments.without("timeout-ms")
         let client = try host.clientConfiguration(asked, named: name)
         let subscription = try subscription(arguments)
@@ -130,7 +130,7 @@ enum ConsoleConsumer: Tool {
         }
     }
 
-    /// The group to be a member of, nil for none.
+    /// Returns the ID of the consumer group to join, or nil to consume without a group.
     private static func group(
         _ arguments: Arguments, _ properties: Properties
     ) throws(ToolFailure) -> String? {
@@ -155,7 +155,7 @@ enum ConsoleConsumer: Tool {
         return .topics([try arguments.requiredIdentifier("topic")])
     }
 
-    /// The only one to read, if one was given.
+    /// Returns the partition that `--partition` selects, or nil if the flag is absent.
     private static func partition(
         _ arguments: Arguments, of all: [TopicPartition]
     ) throws(ToolFailure) -> TopicPartition? {
@@ -172,7 +172,7 @@ enum ConsoleConsumer: Tool {
     }
 }
 
-/// Prints what comes until it is enough.
+/// The poll loop of the console consumer, which formats and prints records up to an optional limit.
 private struct Printer {
     let format: RecordFormat
     let limit: Int64?
@@ -189,7 +189,8 @@ private struct Printer {
 
     private var isDone: Bool { limit.map { count >= $0 } ?? false }
 
-    /// Until the limit is reached, nothing comes for `patience`, or the user ends it.
+    /// Prints records until the limit is reached, no record arrives within the timeout `patience`, or the user
+    /// interrupts the tool. Returns the exit code.
     mutating func run(_ consumer: Consumer, patience: Duration?) async -> Int32 {
         while !isDone {
             do {
@@ -204,7 +205,7 @@ private struct Printer {
                     let (next, fault) = print(chunk)
                     if let fault { output.error("Error processing message: \(fault)") }
                     guard isDone || (fault != nil && !skipsDamage) else { continue }
-                    // A group shall not take for read what was not printed.
+                    // Rewind to the first unprinted record, so that the group does not commit past it.
                     await consumer.giveBack(chunks[index...], from: next)
                     output.flush()
                     return fault == nil || skipsDamage ? ExitCode.success : ExitCode.failure
@@ -224,8 +225,8 @@ private struct Printer {
         return ExitCode.success
     }
 
-    /// Answers with the offset behind the last record printed, and the first fault; behind it only those who skip
-    /// faults go on.
+    /// Prints the records of a chunk. Returns the offset after the last printed record, and the first error. Printing
+    /// continues after an error only if `skipsDamage` is set.
     private mutating func print(_ chunk: FetchedChunk) -> (next: Offset, fault: String?) {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(chunk.size)

@@ -6,7 +6,7 @@ internal import Platform
 internal import Records
 internal import Synchronization
 
-/// `kafka-console-producer`: each line of standard input becomes a record.
+/// The `kafka-console-producer` tool, which produces each line of standard input as a record.
 enum ConsoleProducer: Tool {
     static let name = "console-producer"
     static let summary = "Produce each line of standard input to a topic."
@@ -43,7 +43,7 @@ enum ConsoleProducer: Tool {
         Flag("socket-buffer-size", .value("bytes"), "Ignored. The kernel sizes socket buffers."),
     ]
 
-    /// Bytes read from standard input at a time.
+    /// The maximum number of bytes per read from standard input.
     private static let readBytes = 256 << 10
 
     static func run(
@@ -55,18 +55,18 @@ enum ConsoleProducer: Tool {
         var client = try host.clientConfiguration(arguments, named: name)
         let properties = try host.clientProperties(arguments)
         var settings = ProducerConfiguration()
-        // Who waits for each record has no more to come.
+        // With `--sync`, only one record is in flight at a time, so lingering cannot fill a batch.
         settings.linger = arguments.has("sync") ? .zero : .milliseconds(1000)
         try settings.apply(properties)
         try apply(arguments, &settings, &client)
-        // Nobody wants to type into a cluster that is not there.
+        // Check the cluster and the topic first, so that the tool fails before the user types any input.
         let admin = try await host.admin(arguments)
         try await admin.need(try arguments.requiredIdentifier("topic"))
         await admin.close()
 
         let producer = Producer(client, producer: settings, runtime: try host.runtime())
         let failures = FailureLog(host.output)
-        // What was typed is written first; who presses Ctrl-C twice does not wait for that.
+        // The first Ctrl-C flushes the buffered records before exiting. A second Ctrl-C exits immediately.
         Interruption.onEach {
             guard Interruption.count == 1 else { HostProcess.exit(ExitCode.interrupted) }
             Task {
@@ -95,7 +95,7 @@ enum ConsoleProducer: Tool {
                 failed = error
                 isOver = true
             }
-            // Lines before one that is refused are written.
+            // The lines that precede an invalid line are still produced.
             await send(records, through: producer, isSync: arguments.has("sync"), failures)
         }
         await producer.close()
@@ -155,7 +155,7 @@ enum ConsoleProducer: Tool {
     }
 }
 
-/// Counts records that were not written and says why, without repeating itself for ever.
+/// A counter of failed sends. It prints the first errors and suppresses consecutive duplicates.
 final class FailureLog: Sendable {
     private struct State {
         var count = 0
@@ -163,7 +163,7 @@ final class FailureLog: Sendable {
     }
     private let state = Mutex(State())
     private let output: ToolOutput
-    /// Sentences that are printed; the rest is only counted.
+    /// The number of failures after which further failures are counted but not printed.
     private static let sentencesMax = 20
 
     init(_ output: ToolOutput) { self.output = output }

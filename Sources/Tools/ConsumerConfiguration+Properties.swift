@@ -3,7 +3,7 @@ internal import Configuration
 internal import Model
 
 extension ConsumerConfiguration {
-    /// Takes over the consumer properties that are known.
+    /// Applies the supported consumer properties and ignores all others.
     mutating func apply(_ properties: Properties) throws(ToolFailure) {
         for key in properties.keys {
             guard let value = properties[key] else { continue }

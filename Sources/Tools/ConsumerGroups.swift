@@ -2,7 +2,8 @@ internal import Client
 internal import Model
 internal import Patterns
 
-/// `kafka-consumer-groups`: groups of consumers, what they have read and how far they are behind.
+/// The `kafka-consumer-groups` tool, which lists, describes and deletes consumer groups and resets their offsets
+/// (Kafka's `ConsumerGroupCommand`).
 enum ConsumerGroups: Tool {
     static let name = "consumer-groups"
     static let summary = "List, describe or delete consumer groups; show lag; reset offsets."
@@ -53,7 +54,7 @@ enum ConsumerGroups: Tool {
         let action = try arguments.only(of: actions)
         if action == "validate-regex" { return validate(try arguments.required(action), host) }
         try check(arguments, action)
-        // What cannot be is told before anybody is asked.
+        // Validate the arguments before connecting to the cluster.
         if action == "reset-offsets" { _ = try OffsetResetter(arguments, host) }
         if action == "list" { _ = try (choice("state", states, arguments), types(arguments)) }
         let limit = try arguments.number("timeout", in: 1...Int64(Int32.max)) ?? 30_000
@@ -97,7 +98,7 @@ enum ConsumerGroups: Tool {
 
     private static func validate(_ text: String, _ host: ToolHost) -> Int32 {
         do throws(PatternError) {
-            // By the library that matches it on the broker.
+            // Validate with the same regular expression library that the broker uses.
             _ = try Patterns.TopicPattern.compile(text)
             host.output.line("The regular expression `\(text)` is valid.")
             return ExitCode.success
@@ -107,7 +108,7 @@ enum ConsumerGroups: Tool {
         }
     }
 
-    /// The groups that a command is about. A comma is part of a name.
+    /// Returns the groups that `--group` or `--all-groups` selects. A comma is part of a group ID, not a separator.
     static func groups(
         _ arguments: Arguments, _ admin: Admin
     ) async throws(ToolFailure) -> [Identifier] {
@@ -120,7 +121,7 @@ enum ConsumerGroups: Tool {
 
     // MARK: Listing
 
-    /// States as Kafka names them.
+    /// The valid consumer group states, in Kafka's spelling.
     private static let states = [
         "Stable", "Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling",
         "Dead",
@@ -152,7 +153,8 @@ enum ConsumerGroups: Tool {
         try choice("type", ["Classic", "Consumer"], arguments)
     }
 
-    /// The names in a flag's list, as Kafka spells them.
+    /// Parses a flag's comma-separated list, ignoring case, and returns the values as `known` spells them. Throws a
+    /// usage error for an unknown value.
     static func choice(
         _ flag: String, _ known: [String], _ arguments: Arguments
     ) throws(ToolFailure) -> [String] {
@@ -187,7 +189,7 @@ enum ConsumerGroups: Tool {
             admin, host)
     }
 
-    /// Members by id or instance; all of the group's if none is named.
+    /// Removes members by member ID or group instance ID. Removes all members if the arguments name none.
     private static func removeMembers(
         _ arguments: Arguments, _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) -> Int32 {

@@ -4,7 +4,7 @@ internal import Platform
 internal import Records
 internal import Synchronization
 
-/// `kafka-consumer-perf-test`: reads records as fast as they come.
+/// The `kafka-consumer-perf-test` tool, which measures consumer throughput (Kafka's `ConsumerPerformance`).
 enum ConsumerPerfTest: Tool {
     static let name = "consumer-perf-test"
     static let summary = "Measure consumer throughput."
@@ -101,7 +101,7 @@ enum ConsumerPerfTest: Tool {
     }
 }
 
-/// One run of the consumer test, and its lines.
+/// One run of the consumer performance test, which consumes the records and prints the statistics.
 struct ConsumerRun: Sendable {
     let wanted: Int64
     let timeout: Duration
@@ -109,14 +109,14 @@ struct ConsumerRun: Sendable {
     let isDetailed: Bool
     let date: DatePattern?
     let output: ToolOutput
-    /// Until the group gave the first partitions.
+    /// The time until the consumer received its first assignment.
     private let joining = Joining()
 
     private final class Joining: Sendable {
         let milliseconds = Atomic<Int64>(0)
     }
 
-    /// Waits for the first partitions of the group.
+    /// Waits for the first partition assignment and records how long it took.
     func noteJoining(_ consumer: Consumer) async {
         let begin = SystemClock.monotonic()
         for await event in consumer.rebalances {
@@ -139,7 +139,7 @@ struct ConsumerRun: Sendable {
         self.output = output
     }
 
-    /// Bytes taken from the client at a time.
+    /// The maximum number of bytes per poll.
     private static let takeBytes = 8 << 20
 
     func printHeader() {
@@ -151,7 +151,7 @@ struct ConsumerRun: Sendable {
                     + "nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec")
     }
 
-    /// Reads until there is enough or nothing comes; answers with the number of records.
+    /// Consumes until `wanted` records have arrived or a poll times out. Returns the number of records consumed.
     func read(_ consumer: Consumer) async throws(ClientError) -> Int64 {
         let begin = SystemClock.monotonic()
         let beginTime = SystemClock.wall()

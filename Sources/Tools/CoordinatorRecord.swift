@@ -3,11 +3,11 @@ internal import InternalRecords
 internal import Model
 internal import Wire
 
-/// A record that a coordinator keeps in a topic of its own, as JSON.
+/// A record of a coordinator's internal topic, decoded to JSON.
 ///
-/// The key stands behind the int16 of its type, the value behind the int16 of its version.
+/// In the log, the key is prefixed with an int16 record type and the value with an int16 version.
 struct CoordinatorRecord {
-    /// Whose topic it is: types have numbers of their own in each.
+    /// The internal topic that holds the record. Each topic numbers its record types independently.
     enum Log: Sendable {
         /// `__consumer_offsets`.
         case groups
@@ -27,7 +27,8 @@ struct CoordinatorRecord {
     /// Nil for a tombstone.
     let value: (version: Int16, json: String)?
 
-    /// - Parameter unpacksMembers: whether what classic consumers told each other is shown as JSON, too.
+    /// - Parameter unpacksMembers: If true, the subscriptions and assignments of classic group members are also decoded
+    ///   to JSON.
     init(
         _ log: Log, key: SharedBytes, value: SharedBytes?, unpacksMembers: Bool = false
     ) throws(Failure) {
@@ -57,7 +58,7 @@ struct CoordinatorRecord {
         }
     }
 
-    /// One object, as the formatters of `kafka-console-consumer` print it.
+    /// The record as one JSON object, in the format of the `kafka-console-consumer` formatters.
     var line: String {
         let value = value.map { "{\"version\":\($0.version),\"data\":\($0.json)}" } ?? "null"
         return "{\"key\":{\"type\":\(type),\"data\":\(key)},\"value\":\(value)}"
@@ -127,7 +128,7 @@ extension RecordMessage {
         return json.text
     }
 
-    /// A message behind its own version, as classic consumers write it; nil if it is something else.
+    /// Decodes a version-prefixed message of the classic consumer protocol to JSON. Returns nil if decoding fails.
     fileprivate static func json(versioned bytes: SharedBytes) -> String? {
         var reader = ByteReader(bytes)
         do {
@@ -142,11 +143,12 @@ extension RecordMessage {
 }
 
 extension GroupMetadataValue {
-    /// With the members' subscriptions and assignments as JSON where they are those of consumers.
+    /// Returns the group as JSON. For the `consumer` protocol type, member subscriptions and assignments are decoded
+    /// too.
     fileprivate func unpackedJSON(version: Int16) -> String {
         var frame = self
         frame.members = []
-        // The members are the last of a group's fields.
+        // The members array is the last field of the group's JSON.
         return frame.json(version: version).dropLast("]}".count)
             + members.map { unpacked($0, version) }.joined(separator: ",") + "]}"
     }
@@ -167,7 +169,7 @@ extension GroupMetadataValue {
             ),
         ] {
             guard let unpacked else { continue }
-            // No text inside the object can look like a field: its quotes are escaped.
+            // The replacement cannot match inside a string value, because quotes are escaped there.
             text = text.replacing(Self.field(name, bytes), with: "\"\(name)\":\(unpacked)")
         }
         return text

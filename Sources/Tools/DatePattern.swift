@@ -1,6 +1,6 @@
 internal import Model
 
-/// How a time is to be written: a pattern of Java's `SimpleDateFormat`. In UTC, with English names.
+/// A date format in the pattern syntax of Java's `SimpleDateFormat`. It formats times in UTC with English names.
 struct DatePattern: Hashable, Sendable {
     private enum Piece: Hashable, Sendable {
         case text(String)
@@ -8,7 +8,7 @@ struct DatePattern: Hashable, Sendable {
     }
     private let pieces: [Piece]
 
-    /// The letters that stand for something here. Java's others are of calendars that count weeks.
+    /// The supported pattern letters. Java's letters for week-based calendars are not supported.
     private static let letters = "GyMLdDFEuaHkKhmsSzZX"
 
     init(_ pattern: String) throws(ToolFailure) {
@@ -17,7 +17,7 @@ struct DatePattern: Hashable, Sendable {
         var rest = pattern[...]
         while let character = rest.popFirst() {
             if character == "'" {
-                // Two of them are one that is meant.
+                // Two consecutive single quotes stand for one literal quote.
                 if rest.first == "'" {
                     rest.removeFirst()
                     pieces.append(.text("'"))
@@ -49,13 +49,13 @@ struct DatePattern: Hashable, Sendable {
         }.joined()
     }
 
-    /// What `--date-format` says; nil if it is not given.
+    /// Parses `--date-format`. Returns nil if the flag is absent.
     static func asked(by arguments: Arguments) throws(ToolFailure) -> DatePattern? {
         guard let pattern = arguments.value("date-format") else { return nil }
         return try DatePattern(pattern)
     }
 
-    /// A time in parts.
+    /// A timestamp split into calendar fields.
     private struct Moment {
         let year: Int64
         let month: Int64
@@ -134,6 +134,6 @@ struct DatePattern: Hashable, Sendable {
 }
 
 extension DatePattern? {
-    /// Without a pattern as Kafka's performance tools write times.
+    /// Formats `time` with the pattern or, if there is no pattern, in the default format of Kafka's performance tools.
     func render(_ time: Timestamp) -> String { self?.render(time) ?? TimeText.render(time) }
 }

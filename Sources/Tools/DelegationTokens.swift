@@ -2,7 +2,7 @@ internal import Bytes
 internal import Client
 internal import Model
 
-/// `kafka-delegation-tokens`: tokens that let services act for a user (KIP-48).
+/// The `kafka-delegation-tokens` tool, which creates, renews, expires and describes delegation tokens (KIP-48).
 enum DelegationTokens: Tool {
     static let name = "delegation-tokens"
     static let summary = "Create, renew, expire or describe delegation tokens."
@@ -37,7 +37,7 @@ enum DelegationTokens: Tool {
         Flag("hmac", .value("base64"), "With --renew and --expire: the token's HMAC."),
     ]
 
-    /// What goes with each action, and what must.
+    /// The required and the optional flags of each action.
     private static let flagsByAction: [String: (needed: [String], others: [String])] = [
         "create": (["max-life-time-period"], ["owner-principal", "renewer-principal"]),
         "renew": (["hmac", "renew-time-period"], []),
@@ -102,7 +102,7 @@ enum DelegationTokens: Tool {
         String(text.drop { $0 == " " }.reversed().drop { $0 == " " }.reversed())
     }
 
-    /// The one length of time that goes with the action; nil if it is negative.
+    /// Returns the lifetime, renewal or expiry period of the action, or nil if it is absent or negative.
     private static func period(_ arguments: Arguments) throws(ToolFailure) -> Duration? {
         for flag in ["max-life-time-period", "renew-time-period", "expiry-time-period"] {
             if let limit = try arguments.limit(flag) { return .milliseconds(limit) }
@@ -168,7 +168,7 @@ enum DelegationTokens: Tool {
 
     private static let widths = [15, 30, 15, 15, 25, 15, 15, 15]
 
-    /// Kafka's table: a blank line between rows, columns as wide as they were for shorter HMACs.
+    /// Formats tokens as Kafka does, with a blank line between rows and column widths that suit shorter HMACs.
     static func table(_ tokens: [DelegationToken]) -> [String] {
         let head = [
             "TOKENID", "HMAC", "OWNER", "REQUESTER", "RENEWERS", "ISSUEDATE", "EXPIRYDATE",

@@ -2,7 +2,7 @@ internal import Client
 internal import Model
 internal import Wire
 
-/// `kafka-delete-records`: deletes records below given offsets.
+/// The `kafka-delete-records` tool, which deletes the records before a given offset in each partition.
 enum DeleteRecords: Tool {
     static let name = "delete-records"
     static let summary = "Delete the records before a given offset in each partition."
@@ -38,7 +38,7 @@ enum DeleteRecords: Tool {
         return isDone ? ExitCode.success : ExitCode.failure
     }
 
-    /// What the file asks for, in its order.
+    /// Parses the `--offset-json-file` content and returns its partitions and offsets in file order.
     static func offsets(
         _ text: String, of path: String
     ) throws(ToolFailure) -> [(partition: TopicPartition, before: Offset)] {

@@ -3,7 +3,7 @@ internal import Model
 internal import Platform
 internal import Ports
 
-/// `kafka-dump-log`: shows what is in a partition's files.
+/// The `kafka-dump-log` tool, which prints log segments, indexes and snapshots (Kafka's `DumpLogSegments`).
 enum DumpLog: Tool {
     static let name = "dump-log"
     static let summary = "Print the contents of log segments, indexes and snapshots."

@@ -4,7 +4,7 @@ internal import Model
 internal import Platform
 internal import Records
 
-/// `kafka-e2e-latency`: how long a record takes from its producer to its consumer, one after the other.
+/// The `kafka-e2e-latency` tool, which measures the latency from producer to consumer, one record at a time.
 enum EndToEndLatency: Tool {
     static let name = "e2e-latency"
     static let aliases = ["end-to-end-latency"]
@@ -26,7 +26,7 @@ enum EndToEndLatency: Tool {
         Flag("record-header-size", .value("bytes"), "Size of each header's value; -1: null."),
     ]
 
-    /// Names of the words that the older form has instead of flags.
+    /// The flags that correspond to the deprecated positional arguments, in order.
     private static let words = [
         "bootstrap-server", "topic", "num-records", "producer-acks", "record-size",
         "command-config",
@@ -59,7 +59,7 @@ enum EndToEndLatency: Tool {
         return ExitCode.success
     }
 
-    /// The words of the older form as the flags that they stand for.
+    /// Converts the deprecated positional arguments to the equivalent flags.
     private static func flagged(
         _ arguments: Arguments, on host: ToolHost
     ) throws(ToolFailure) -> Arguments {
@@ -77,7 +77,8 @@ enum EndToEndLatency: Tool {
         return try Arguments(named, flags: flags)
     }
 
-    /// The ends of all partitions, from where the consumer reads. A topic that is not there is made.
+    /// Returns the end offset of each partition as the consumer's start position. Creates the topic if it does not
+    /// exist.
     private static func ends(
         of topic: Identifier, _ admin: Admin, _ output: ToolOutput
     ) async throws(ToolFailure) -> [(partition: TopicPartition, start: StartPosition)] {
@@ -115,7 +116,7 @@ enum EndToEndLatency: Tool {
     }
 }
 
-/// What the latency test writes and reads.
+/// The workload of the end-to-end latency test.
 struct LatencyLoad: Sendable {
     let topic: Identifier
     let count: Int
@@ -124,12 +125,12 @@ struct LatencyLoad: Sendable {
     let keySize: Int
     let headerCount: Int
     let headerKeySize: Int
-    /// Nil: headers have no value.
+    /// The size of each header value in bytes, or nil for null header values.
     let headerValueSize: Int?
 
-    /// How long one record may be on its way.
+    /// The poll timeout for one record.
     private static let patience = Duration.seconds(60)
-    /// A line is printed after so many.
+    /// The number of records between progress lines.
     private static let lineEvery = 1_000
     private static let sizeMax: Int64 = 1 << 30
 
@@ -158,7 +159,8 @@ struct LatencyLoad: Sendable {
         headerValueSize = headerSize < 0 ? nil : headerSize
     }
 
-    /// Writes a record, reads it, and so on; the consumer stands at the end. Prints as it goes.
+    /// Produces and consumes one record at a time, and prints the latencies. The consumer must be positioned at the end
+    /// of the topic.
     func run(
         _ producer: Producer, _ consumer: Consumer, _ output: ToolOutput
     ) async throws(ToolFailure) {
@@ -198,7 +200,7 @@ struct LatencyLoad: Sendable {
         SharedBytes((0..<count).map { _ in UInt8(ascii: "A") + UInt8(random.below(26)) })
     }
 
-    /// Throws unless exactly what was written has been read.
+    /// Throws unless `read` consists of exactly the record that was sent.
     static func check(
         _ read: [ConsumerRecord], against sent: ProducerRecord
     ) throws(ToolFailure) {

@@ -2,7 +2,8 @@ internal import Client
 internal import Metadata
 internal import Model
 
-/// `kafka-features`: which levels of features the cluster has finalized, and other ones.
+/// The `kafka-features` tool, which describes, upgrades and downgrades finalized feature levels (Kafka's
+/// `FeatureCommand`).
 enum Features: Tool {
     static let name = "features"
     static let summary = "Describe, upgrade or downgrade feature levels."
@@ -24,7 +25,7 @@ enum Features: Tool {
         Flag("dry-run", "Validate the change without applying it."),
     ]
 
-    /// What is asked of the cluster.
+    /// The subcommands that change feature levels.
     enum Change: String {
         case upgrade
         case downgrade
@@ -112,7 +113,7 @@ extension Features {
     }
 }
 
-// MARK: - Changing
+// MARK: - Altering
 
 extension Features {
     private static func run(
@@ -132,7 +133,7 @@ extension Features {
         return report(results, change, isDry: isDry, on: host.output)
     }
 
-    /// What the flags ask for, by name.
+    /// Returns the feature updates that the arguments request, sorted by feature name.
     static func updates(
         _ change: Change, _ arguments: Arguments
     ) throws(ToolFailure) -> [FeatureUpdate] {
@@ -179,7 +180,8 @@ extension Features {
         return levels
     }
 
-    /// Features that are off in a release are not mentioned when going up, and turned off when going down.
+    /// Returns the feature levels of a release. An upgrade omits the features that the release disables, and a
+    /// downgrade sets them to level 0.
     private static func released(
         _ release: MetadataVersion, _ change: Change
     ) -> [(name: String, level: Int16)] {

@@ -1,10 +1,10 @@
 internal import Bytes
 internal import Model
 
-/// How the bytes of a key, a value or a header become text: Kafka's own deserializers, by the names of
-/// their classes.
+/// A converter from the bytes of a key, value or header to text. It emulates Kafka's built-in deserializers and is
+/// selected by their class names.
 enum FieldDeserializer: Sendable, Hashable {
-    /// Bytes as they are.
+    /// The bytes are printed unchanged.
     case text
     case int16, int32, int64
     case float32, float64
@@ -27,7 +27,7 @@ enum FieldDeserializer: Sendable, Hashable {
         self = known
     }
 
-    /// The text; nil if the bytes are of another size than such values have.
+    /// Returns the value as text, or nil if `bytes` has the wrong size for the type.
     func text(of bytes: SharedBytes) -> String? {
         switch self {
         case .text: String(decoding: bytes.array, as: UTF8.self)
@@ -43,7 +43,7 @@ enum FieldDeserializer: Sendable, Hashable {
         }
     }
 
-    /// Kafka's serializer writes UUIDs as text of 36 characters, not as the 16 bytes that they are.
+    /// Kafka's `UUIDSerializer` writes a UUID as a 36-character string, not as 16 bytes.
     private static func canonical(_ bytes: SharedBytes) -> String? {
         bytes.count == 36 ? bytes.utf8 : nil
     }

@@ -1,7 +1,8 @@
 internal import Client
 internal import Model
 
-/// `kafka-get-offsets`: where partitions begin, end, or have a record of a time.
+/// The `kafka-get-offsets` tool, which prints the earliest or latest offset of partitions, or the offset for a
+/// timestamp (Kafka's `GetOffsetShell`).
 enum GetOffsets: Tool {
     static let name = "get-offsets"
     static let summary = "Print partition offsets: latest, earliest or by timestamp."
@@ -113,7 +114,7 @@ enum GetOffsets: Tool {
     }
 }
 
-/// Which partitions `get-offsets` was asked for.
+/// The topic and partition selection of `kafka-get-offsets`.
 struct PartitionFilter {
     private struct Rule {
         let pattern: TopicPattern?
@@ -137,7 +138,7 @@ struct PartitionFilter {
         }
     }
 
-    /// `topic`, `topic:3`, `topic:0-3`, `topic:2-`, `topic:-4`, `:3`; ends are left out.
+    /// Parses `topic`, `topic:3`, `topic:0-3`, `topic:2-`, `topic:-4` or `:3`. The upper bound of a range is exclusive.
     private static func rule(_ text: String) throws(ToolFailure) -> Rule {
         let parts = text.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
         let topic = String(parts[0])

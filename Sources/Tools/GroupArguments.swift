@@ -1,20 +1,20 @@
-/// What the tools for groups ask of their flags, in Kafka's words.
+/// Argument validation that the group tools share. The error messages match Kafka's.
 extension Arguments {
-    /// How long to wait for the cluster.
+    /// Returns the value of `--timeout`, which limits the wait for the cluster. The default is 30 seconds.
     func groupTimeout() throws(ToolFailure) -> Duration {
         .milliseconds(try number("timeout", in: 1...Int64(Int32.max)) ?? 30_000)
     }
 
-    /// Groups are given by name, or all of them.
+    /// Checks that `--group` and `--all-groups` are not combined, and that no group ID is empty.
     func checkGroups() throws(ToolFailure) {
         try exclude("group", "all-groups")
-        // An empty name is no group, and an empty list of names would be answered by silence.
+        // An empty group ID is invalid. Dropping it could leave no groups, and the tool would print nothing.
         guard !values("group").contains("") else {
             throw .failed("Error: The configured groupId is invalid.")
         }
     }
 
-    /// `--describe` is of groups, and has one view.
+    /// Checks that `--describe` has a group selection and at most one of `--members`, `--offsets` and `--state`.
     func checkDescription() throws(ToolFailure) {
         try needGroups(for: "describe")
         guard ["members", "offsets", "state"].filter(has).count < 2 else {

@@ -3,7 +3,7 @@ internal import Configuration
 internal import Model
 
 extension ConsumerConfiguration {
-    /// Takes over what properties say of the group `named`, if there is one.
+    /// Applies the consumer group properties for the group `id`. Does nothing if `id` is nil.
     mutating func apply(group properties: Properties, named id: Identifier?) throws(ToolFailure) {
         guard let id else { return }
         guard !id.isEmpty else { throw .failed("group.id=: must not be empty") }
@@ -33,7 +33,7 @@ extension ConsumerConfiguration {
         self.group = group
     }
 
-    /// Names, or the classes that Java's consumer has for them.
+    /// Parses `partition.assignment.strategy`, which may list assignor names or Java class names.
     private static func assignors(_ text: String) throws(ToolFailure) -> [Assignor] {
         var found: [Assignor] = []
         for part in text.split(separator: ",") {
@@ -55,7 +55,7 @@ extension ConsumerConfiguration {
         return found
     }
 
-    /// `earliest`, `latest`, `none`, or `by_duration:` with a length of time (KIP-1106).
+    /// Parses `auto.offset.reset`: `earliest`, `latest`, `none`, or `by_duration:` with a duration (KIP-1106).
     static func reset(_ text: String) throws(ToolFailure) -> OffsetReset {
         switch text.lowercased() {
         case "earliest": return .earliest

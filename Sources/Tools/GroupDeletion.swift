@@ -1,7 +1,7 @@
 internal import Client
 internal import Model
 
-/// `--delete` of the tools for groups, in the words of Kafka's.
+/// The `--delete` action that the group tools share. Its messages match Kafka's.
 struct GroupDeletion {
     /// `consumer`, `share` or `streams`.
     let kind: String
@@ -9,7 +9,8 @@ struct GroupDeletion {
 
     typealias Refusal = (group: Identifier, reason: String)
 
-    /// Which of these groups may go: those of this kind that have no members. Each once.
+    /// Splits the group IDs into deletable and rejected ones, without duplicates. A group is deletable if it has the
+    /// expected type and no members.
     func sorted(
         _ names: [Identifier], known: [GroupListing]
     ) -> (doomed: [Identifier], refused: [Refusal]) {
@@ -31,7 +32,7 @@ struct GroupDeletion {
         return (doomed, refused)
     }
 
-    /// Deletes groups, and tells what came of it. Answers with those that are gone.
+    /// Deletes the groups and prints the outcome. Returns the deleted groups and the exit code.
     func run(
         _ names: [Identifier], refused: [Refusal] = [], _ admin: Admin
     ) async -> (gone: [Identifier], code: Int32) {
@@ -61,6 +62,6 @@ struct GroupDeletion {
 }
 
 extension String {
-    /// With a capital.
+    /// The string with its first letter in upper case.
     fileprivate var capitalized: String { prefix(1).uppercased() + dropFirst() }
 }

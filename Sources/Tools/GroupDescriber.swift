@@ -1,7 +1,7 @@
 internal import Client
 internal import Model
 
-/// `kafka-consumer-groups --describe`.
+/// The `--describe` action of `kafka-consumer-groups`.
 struct GroupDescriber {
     private let arguments: Arguments
 
@@ -24,7 +24,7 @@ struct GroupDescriber {
             } catch let failure as ToolFailure {
                 throw failure
             } catch ClientError.refused(.groupIdNotFound, _) {
-                // The group may have committed without ever having had a member, or be unknown.
+                // The group is unknown, or it may have committed offsets without ever having had a member.
                 host.output.failure(
                     "\nError: Consumer group '\(id)' does not exist.", isJSON: arguments.isJSON)
                 isWhole = false
@@ -79,7 +79,8 @@ struct GroupDescriber {
         for line in lines { host.output.line(line) }
     }
 
-    /// Members with most partitions first, then what is committed and nobody reads.
+    /// Returns the rows of the offsets table. Members with the most partitions come first. Committed offsets of
+    /// unassigned partitions come last.
     private func rows(
         of group: GroupDescription, _ admin: Admin
     ) async throws(ToolFailure) -> [GroupReport.OffsetRow] {
@@ -111,7 +112,7 @@ struct GroupDescriber {
         return rows
     }
 
-    /// Offsets of these partitions, but for those that nobody leads.
+    /// Lists the offsets of the partitions. Omits partitions whose lookup failed, such as those without a leader.
     static func found(
         _ partitions: [TopicPartition], _ spec: OffsetSpec, _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
@@ -134,7 +135,7 @@ struct GroupDescriber {
         }
     }
 
-    /// How long ago the record was written that the group reads next, by reading it.
+    /// Sets each row's time lag, by fetching the record at the committed offset and computing its age.
     private func addLagTimes(
         to rows: inout [GroupReport.OffsetRow], _ admin: Admin
     ) async throws(ToolFailure) {

@@ -1,39 +1,39 @@
 internal import Client
 internal import Model
 
-/// The tables of `kafka-consumer-groups --describe`, as Kafka prints them: each line begins where the one
-/// before ended, so the first is empty.
+/// The output tables of `kafka-consumer-groups --describe`, in Kafka's format. Kafka prints the line break before each
+/// row, so its output starts with an empty line.
 enum GroupReport {
-    /// What stands in a cell of which nothing is known.
+    /// The placeholder for a cell whose value is unknown.
     static let missing = "-"
 
-    /// One line of the table of offsets.
+    /// One row of the offsets table.
     struct OffsetRow: Hashable {
         var group: Identifier
         var partition: TopicPartition?
         var committed: CommittedOffset?
         var logEndOffset: Offset?
-        /// How old the oldest record is that the group has not read, in seconds; our own column.
+        /// The age of the oldest unconsumed record, in seconds. Kafka has no such column.
         var lagTime: Int64?
         var consumerID = missing
         var host = missing
         var clientID = missing
 
-        /// Records that the group has not read.
+        /// The number of records between the committed offset and the log end offset.
         var lag: Int64? {
             guard let committed, let logEndOffset else { return nil }
-            // Whoever commits may say any number.
+            // A client can commit any offset, including a negative one.
             return logEndOffset - max(committed.offset, .zero)
         }
     }
 
-    /// What is said about a group's state before its table, on which stream, and whether a table follows.
+    /// A message about a group's state that precedes its table. If `isError` is set, it goes to stderr.
     struct Notice: Hashable {
         let text: String
         let isError: Bool
     }
 
-    /// The line about the state of a group, if it needs one.
+    /// Returns the notice for a group that is dead, empty or rebalancing, and nil for any other state.
     static func notice(of group: Identifier, state: String) -> Notice? {
         switch state {
         case "Dead":
@@ -48,7 +48,7 @@ enum GroupReport {
 
     // MARK: Lists
 
-    /// `--list` with states or types.
+    /// Formats the output of `--list` with `--state` or `--type`.
     static func list(_ groups: [GroupListing], types: Bool, states: Bool) -> [String] {
         let width = (groups.map(\.id.text.count) + [15]).max().map { $0 + 10 } ?? 25
         func line(_ id: String, _ type: String, _ state: String) -> String {
@@ -61,7 +61,7 @@ enum GroupReport {
             + groups.map { line($0.id.text, named($0.type), named($0.state)) }
     }
 
-    /// `--list --state` of the tools for share groups and for those of Kafka Streams.
+    /// Formats the output of `--list --state` for share groups and streams groups.
     static func states(_ groups: [GroupListing]) -> [String] {
         table(
             [["GROUP", "STATE"]] + groups.map { [$0.id.text, named($0.state)] },
@@ -70,7 +70,7 @@ enum GroupReport {
 
     private static func named(_ text: String) -> String { text.isEmpty ? "Unknown" : text }
 
-    /// Rows under a header: each cell padded to its column's width, the last one not.
+    /// Formats rows as a table. Each cell that has an entry in `widths` is padded to that width.
     static func table(_ rows: [[String]], widths: [Int]) -> [String] {
         rows.map { row in
             row.enumerated().map { index, cell in
@@ -79,14 +79,14 @@ enum GroupReport {
         }
     }
 
-    /// The width of a column: its longest cell, at least `least`.
+    /// Returns the width of a column: the length of its longest cell, but at least `least`.
     static func width(_ cells: [String], least: Int = 15) -> Int {
         max(least, cells.map(\.count).max() ?? 0)
     }
 
     // MARK: Descriptions
 
-    /// The table of offsets. `lagTime` adds our own column after Kafka's.
+    /// Formats the offsets table. `lagTime` appends the LAG-SECONDS column, which Kafka does not have.
     static func offsets(_ rows: [OffsetRow], verbose: Bool, lagTime: Bool) -> [String] {
         var header = ["GROUP", "TOPIC", "PARTITION"]
         if verbose { header.append("LEADER-EPOCH") }
@@ -116,7 +116,7 @@ enum GroupReport {
         return table([header] + lines, widths: widths)
     }
 
-    /// The table of members.
+    /// Formats the table of `--describe --members`.
     static func members(_ group: GroupDescription, verbose: Bool) -> [String] {
         let members = group.members
         let hasInstances = members.contains { $0.instanceID != nil }
@@ -149,11 +149,11 @@ enum GroupReport {
             if migrates { row.append(member.isUpgraded.map { "\($0)" } ?? missing) }
             return row
         }
-        // Kafka ends this table's lines with a blank.
+        // Kafka ends each line of this table with a space.
         return table([header] + rows, widths: widths).map { verbose ? $0 : $0 + " " }
     }
 
-    /// `t:0,1;u:2`
+    /// Formats an assignment, such as `t:0,1;u:2`.
     static func assignment(_ partitions: [TopicPartition]?) -> String {
         guard let partitions, !partitions.isEmpty else { return missing }
         var topics: [(topic: Identifier, numbers: [String])] = []
@@ -165,7 +165,7 @@ enum GroupReport {
             .joined(separator: ";")
     }
 
-    /// The group's own line.
+    /// Formats the table of `--describe --state`.
     static func state(_ group: GroupDescription, verbose: Bool) -> [String] {
         let node = group.coordinator
         let coordinator = "\(node.address.host):\(node.address.port)  (\(node.id.rawValue))"
@@ -183,7 +183,7 @@ enum GroupReport {
         return table([header, row], widths: widths)
     }
 
-    /// Why the group rebalanced, oldest first; a table of our own.
+    /// Formats the group's rebalance history with the cause of each rebalance, oldest first. Kafka has no such table.
     static func history(_ group: GroupDescription) -> [String] {
         let header = [
             "GROUP", "BEGAN", "TOOK-MS", "GENERATION", "#MEMBERS", "MEMBER", "WAITED-FOR", "CAUSE",
@@ -205,7 +205,7 @@ enum GroupReport {
 
     // MARK: Changes
 
-    /// What `--reset-offsets` sets, or would.
+    /// Formats the new offsets of `--reset-offsets`, for both an execution and a dry run.
     static func reset(
         _ offsets: [(group: Identifier, partition: TopicPartition, offset: Offset)]
     ) -> [String] {
@@ -228,7 +228,7 @@ enum GroupReport {
             }
     }
 
-    /// `--export`: the group's column only where there are several groups.
+    /// Formats the CSV of `--export`. The group column is included only if there are several groups.
     static func csv(
         _ offsets: [(group: Identifier, partition: TopicPartition, offset: Offset)], groups: Int
     ) -> [String] {
@@ -246,7 +246,7 @@ enum GroupReport {
             .joined(separator: "\"\"") + "\""
     }
 
-    /// What came of deleting offsets.
+    /// Formats the per-partition results of `--delete-offsets`.
     static func deleted(
         _ results: [(topic: Identifier, partition: Int32?, failure: ClientError?)]
     ) -> [String] {

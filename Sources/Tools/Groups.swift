@@ -1,7 +1,7 @@
 internal import Client
 internal import Model
 
-/// `kafka-groups`: groups of every kind.
+/// The `kafka-groups` tool, which lists groups of all types.
 enum Groups: Tool {
     static let name = "groups"
     static let summary = "List groups of all types."
@@ -64,7 +64,8 @@ enum Groups: Tool {
         return text
     }
 
-    /// Whether consumers made it: by the new protocol, by the classic one, or by committing only.
+    /// Returns true for a consumer group: one that uses the consumer protocol, a classic group of consumers, or a
+    /// simple group that only commits offsets.
     static func isOfConsumers(_ group: GroupListing) -> Bool {
         switch group.type {
         case "Consumer": true
@@ -73,7 +74,7 @@ enum Groups: Tool {
         }
     }
 
-    /// Three columns of the same width.
+    /// Formats the groups as three columns of equal width.
     static func table(_ groups: [GroupListing]) -> [String] {
         let rows = groups.map { [$0.id.text, $0.type, $0.protocolType.text] }
         let width = GroupReport.width(rows.flatMap { $0 })

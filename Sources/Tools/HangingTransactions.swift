@@ -1,7 +1,8 @@
 internal import Client
 internal import Model
 
-/// Transactions that are open in a partition for longer than any may be, and that no coordinator knows of there.
+/// The `find-hanging` command. A transaction is hanging if it has been open on a partition for longer than the maximum
+/// transaction timeout and its coordinator does not list that partition.
 extension Transactions {
     private struct Suspect {
         let partition: TopicPartition
@@ -9,7 +10,7 @@ extension Transactions {
         let start: Offset
     }
 
-    /// Where to look for them, and from which age on.
+    /// The partitions to search for hanging transactions, and the minimum age of such a transaction.
     struct HangingScope {
         let topic: Identifier?
         let partition: Int64?
@@ -92,7 +93,7 @@ extension Transactions {
         }
     }
 
-    /// Those whose coordinator will not end them.
+    /// Returns the suspects that no coordinator tracks for their partition, and that therefore will never complete.
     private static func unknown(
         _ suspects: [Suspect], _ admin: Admin
     ) async throws(ToolFailure) -> [Suspect] {

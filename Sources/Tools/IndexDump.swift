@@ -4,7 +4,7 @@ internal import Platform
 internal import Ports
 internal import Records
 
-/// Prints an `.index` or `.timeindex` file and holds it against its log.
+/// A printer for an `.index` or `.timeindex` file. It verifies `.index` entries against the log segment.
 struct IndexDump {
     private let file: any File
     private let path: String
@@ -15,7 +15,7 @@ struct IndexDump {
     private var isTimeIndex: Bool { path.hasSuffix(".timeindex") }
     private var entrySize: Int { isTimeIndex ? 12 : 8 }
 
-    /// An index has at most `segment.index.bytes`; a larger file is not one.
+    /// An upper bound on the index size, which `segment.index.bytes` limits. A larger file is not a valid index.
     private static let bytesMax: Int64 = 1 << 30
 
     init(_ file: any File, path: String, options: LogDump.Options, host: ToolHost) {
@@ -44,7 +44,7 @@ struct IndexDump {
         var mismatches: [String] = []
         var at = 0
         while at < bytes.count {
-            // A file made ahead of use ends in zeros.
+            // A preallocated index file ends in zeros.
             if at > 0, isZero(bytes, at) { break }
             if isTimeIndex {
                 let time: Int64 = bytes.integer(at: at)
@@ -76,7 +76,8 @@ struct IndexDump {
         do { return try host.fileSystem.open(path[..<dot] + ".log", .read) } catch { return nil }
     }
 
-    /// An entry names the last offset of the batch that begins at its position, or one inside it.
+    /// Checks that the entry's offset lies within the batch at the entry's position. Returns a description of the
+    /// mismatch, or nil if the entry is valid.
     private func mismatch(
         _ offset: Int64, _ position: Int32, in log: any File
     ) throws(FileError) -> String? {

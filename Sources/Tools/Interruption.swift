@@ -1,8 +1,7 @@
 internal import Platform
 internal import Synchronization
 
-/// Ctrl-C, SIGTERM and a terminal that goes as something a tool can act on. Kept for the whole process: there is one
-/// keyboard.
+/// The process-wide handler for SIGINT (Ctrl-C), SIGTERM and SIGHUP, which lets a tool shut down gracefully.
 enum Interruption {
     private struct State {
         var count = 0
@@ -10,19 +9,19 @@ enum Interruption {
     }
     private static let state = Mutex(State())
 
-    /// From the main thread, before others exist.
+    /// Installs the signal handling. Call this method on the main thread, before other threads start.
     static func watch() {
         do {
             try Signals.watch([.interrupt, .terminate, .hangUp]) { arrived($0) }
         } catch {
-            // Without it the signal ends the process at once, which is what it does by default.
+            // The default signal action remains in effect, so a signal terminates the process immediately.
             HostProcess.writeError("signals cannot be watched: \(error.reason)\n")
         }
     }
 
     private static func arrived(_ signal: Signal) {
         let action = state.withLock { state -> (@Sendable () -> Void)? in
-            // The shell and the kernel both tell of a terminal that has gone: nobody is in a hurry.
+            // The shell and the kernel both send SIGHUP when the terminal closes. The duplicate must not force an exit.
             if signal == .hangUp, state.count > 0 { return nil }
             state.count += 1
             return state.action
@@ -30,13 +29,13 @@ enum Interruption {
         action?()
     }
 
-    /// Whether one has come.
+    /// True if the process has received a signal.
     static var hasCome: Bool { state.withLock { $0.count > 0 } }
 
-    /// How many have come: who presses Ctrl-C twice is in a hurry.
+    /// The number of signals received. Tools treat a second Ctrl-C as a request to exit immediately.
     static var count: Int { state.withLock { $0.count } }
 
-    /// Runs `action` at each one from now on; at once if one has come already.
+    /// Runs `action` on every later signal. Also runs it immediately if a signal has already arrived.
     static func onEach(_ action: @escaping @Sendable () -> Void) {
         let isLate = state.withLock { state in
             state.action = action
@@ -45,8 +44,8 @@ enum Interruption {
         if isLate { action() }
     }
 
-    /// Runs `action` once nobody reads the output any more, as behind `| head`: a tool that waits for more would only
-    /// find out when it writes again.
+    /// Runs `action` when the reader of standard output closes it, as `| head` does. Otherwise an idle tool would
+    /// notice only on its next write.
     static func whenOutputCloses(_ action: @escaping @Sendable () -> Void) {
         do {
             _ = try SystemThread(name: "output") {
@@ -54,7 +53,7 @@ enum Interruption {
                 action()
             }
         } catch {
-            // Without a thread the next write tells.
+            // If the thread cannot start, the next write detects the closed output.
         }
     }
 }

@@ -1,4 +1,4 @@
-/// Kafka's tools by the names of their classes: scripts call them with `kafka-run-class.sh`.
+/// The mapping from Kafka's Java class names to tools, for scripts that call `kafka-run-class.sh`.
 enum JavaClassName {
     private static let tools = [
         "AclCommand": "acls",
@@ -28,11 +28,11 @@ enum JavaClassName {
         "Trogdor": "trogdor",
     ]
 
-    /// Whether the tool can be called by its class.
+    /// Returns true if a Java class name maps to the tool.
     static func knows(_ tool: String) -> Bool { tools.values.contains(tool) }
 
-    /// The tool that the words after `run-class` ask for, and the words for it. What stands before the
-    /// class is for Java.
+    /// Parses the arguments of `run-class` into a tool name and the tool's arguments. JVM options before the class name
+    /// are ignored.
     static func tool(_ words: [String]) -> (name: String, words: [String])? {
         let rest = words.drop { $0.hasPrefix("-") }
         guard let name = rest.first else { return nil }

@@ -2,11 +2,14 @@ public import Configuration
 internal import Platform
 internal import Ports
 
-/// What scripts tell Kafka's JVM in `KAFKA_OPTS` and a node needs as well: where its logins stand.
+/// Support for the JVM option in `KAFKA_OPTS` that a node also needs: the path of the JAAS configuration file.
 public enum JavaOptions {
     private static let loginFile = "-Djava.security.auth.login.config="
 
-    /// The properties of a node with the logins of that file, where they have none.
+    /// Returns the node's properties, with missing JAAS configurations filled in from the file that
+    /// `-Djava.security.auth.login.config` names.
+    ///
+    /// - Throws: `SettingProblem` if the file cannot be read or parsed.
     public static func fill(_ properties: Properties) throws(SettingProblem) -> Properties {
         let options = (HostProcess.environment["KAFKA_OPTS"] ?? "")
             .split(whereSeparator: \.isWhitespace)

@@ -1,11 +1,11 @@
-/// A program of Kafka's that loads classes of Java's. It cannot run here: Kafka's own is started beside this
-/// cluster, as any client. Its name is there to say how.
+/// A Kafka program that loads Java classes and therefore cannot run in Martlet. Invoking it prints how to run Kafka's
+/// own version as a client of this cluster.
 struct JavaProgram: Sendable {
     /// Kafka's script name without `.sh`.
     let name: String
-    /// What it does that needs Java.
+    /// The program's function that requires Java, as a phrase for the error message.
     let purpose: String
-    /// Arguments as they are commonly given, for files in the current directory.
+    /// Typical arguments for the example command, which refer to files in the current directory.
     let arguments: String
 
     static let all = [
@@ -30,13 +30,13 @@ struct JavaProgram: Sendable {
 
     var script: String { "\(name).sh" }
 
-    /// What is said instead.
+    /// The error message that is printed instead of running the program.
     var answer: String {
         "\(name) \(purpose), which are classes of Java, and there is no JVM here: start Kafka's own, "
             + "with this cluster's bootstrap.servers, as by \(command)"
     }
 
-    /// How Kafka's own is started.
+    /// The Docker command that runs Kafka's version of the program.
     var command: String {
         "docker run --network host -v \"$PWD\":/mnt apache/kafka:\(Tools.kafkaVersion) "
             + "/opt/kafka/bin/\(script) \(arguments)"

@@ -1,13 +1,13 @@
-/// Latencies in whole milliseconds, for percentiles over any number of records in fixed memory.
+/// A fixed-size latency histogram with 1 ms buckets, which computes percentiles over any number of records.
 struct LatencyHistogram: Sendable {
-    /// Longer ones count as this.
+    /// The highest bucket, in milliseconds. Longer latencies are counted in this bucket.
     static let limit = 120_000
     private var counts = [Int64](repeating: 0, count: limit + 1)
     private(set) var count: Int64 = 0
     private(set) var total = 0.0
     private(set) var longest = 0.0
 
-    /// - Parameter milliseconds: may have a fraction.
+    /// - Parameter milliseconds: The latency, which may be fractional.
     mutating func add(_ milliseconds: Double, times: Int64 = 1) {
         let index = min(max(Int(milliseconds), 0), Self.limit)
         counts[index] += times

@@ -2,7 +2,7 @@ internal import Client
 internal import Model
 internal import Wire
 
-/// `kafka-leader-election`: moves leadership to preferred replicas, or to one that is not in sync.
+/// The `kafka-leader-election` tool, which triggers preferred or unclean leader elections.
 enum LeaderElection: Tool {
     static let name = "leader-election"
     static let summary = "Run a preferred or unclean leader election for partitions."
@@ -44,7 +44,7 @@ enum LeaderElection: Tool {
         }
     }
 
-    /// Nil for all.
+    /// Returns the selected partitions, or nil for `--all-topic-partitions`.
     private static func partitions(
         _ arguments: Arguments, _ host: ToolHost
     ) throws(ToolFailure) -> [TopicPartition]? {

@@ -4,7 +4,7 @@ internal import Configuration
 internal import Model
 internal import Records
 
-/// How lines become records: `kafka-console-producer --reader-property`.
+/// The input format of `kafka-console-producer`, as configured by `--reader-property`.
 struct LineFormat: Sendable {
     var parsesKey = false
     var keySeparator = "\t"
@@ -12,9 +12,9 @@ struct LineFormat: Sendable {
     var headersDelimiter = "\t"
     var headersSeparator = ","
     var headerKeySeparator = ":"
-    /// A line without its separators is a value alone instead of an error.
+    /// If true, a line that lacks the expected separators becomes a plain value instead of causing an error.
     var ignoresErrors = false
-    /// This text stands for null.
+    /// The text that represents null in the input.
     var nullMarker: String?
 
     init() {}
@@ -54,7 +54,7 @@ struct LineFormat: Sendable {
         guard all.allSatisfy({ !$0.1.isEmpty }) else {
             throw .failed("a separator must not be empty")
         }
-        // Keys stand behind the headers, so their separator may be one of theirs.
+        // The key follows the headers, so the key separator may equal one of the header separators.
         for (index, (name, text)) in ofHeaders.enumerated() {
             for (other, same) in ofHeaders[(index + 1)...] where same == text {
                 throw .failed("\(name) and \(other) may not be equal")
@@ -66,15 +66,15 @@ struct LineFormat: Sendable {
     }
 }
 
-/// Cuts a stream of bytes into lines and lines into records.
+/// A parser that splits a byte stream into lines and converts each line to a record.
 struct LineReader: Sendable {
     private let format: LineFormat
     private let topic: Identifier
-    /// The beginning of a line whose end has not come yet.
+    /// The buffered bytes of an incomplete line.
     private var rest: [UInt8] = []
     private var lineNumber = 0
 
-    /// The longest line that is kept waiting for its end.
+    /// The maximum size of a buffered incomplete line, in bytes.
     static let lineBytesMax = 256 << 20
 
     init(_ format: LineFormat, topic: Identifier) {
@@ -82,7 +82,8 @@ struct LineReader: Sendable {
         self.topic = topic
     }
 
-    /// Appends the records of the lines that end in `block`; if one is refused, those before it.
+    /// Appends a record for each line that ends in `block`. If a line is invalid, this method throws, and `records`
+    /// keeps the records of the preceding lines.
     mutating func read(
         _ block: SharedBytes, into records: inout [ProducerRecord]
     ) throws(ToolFailure) {
@@ -105,7 +106,7 @@ struct LineReader: Sendable {
         }
     }
 
-    /// Appends the record of a last line without an end.
+    /// Appends the record for a final line that has no trailing newline.
     mutating func finish(into records: inout [ProducerRecord]) throws(ToolFailure) {
         guard !rest.isEmpty else { return }
         defer { rest = [] }
@@ -133,7 +134,7 @@ struct LineReader: Sendable {
         return record
     }
 
-    /// Takes what stands before the separator out of `text`.
+    /// Removes the text up to and including the first separator, and returns the part before the separator.
     private func cut(
         _ text: inout SharedBytes, at separator: String, _ what: String, _ line: SharedBytes
     ) throws(ToolFailure) -> SharedBytes? {
@@ -156,7 +157,7 @@ struct LineReader: Sendable {
             rest = rest.suffix(from: end + separator.count)
         }
         pairs.append(rest)
-        // Separators at the end part nothing, as Java splits.
+        // Drop trailing empty parts, as Java's `String.split` does.
         if pairs.count > 1 { while pairs.last?.isEmpty == true { pairs.removeLast() } }
         return try pairs.map(header)
     }

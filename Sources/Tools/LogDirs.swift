@@ -1,7 +1,7 @@
 internal import Client
 internal import Model
 
-/// `kafka-log-dirs`: what lies in the log directories of brokers.
+/// The `kafka-log-dirs` tool, which describes the log directories of brokers and the replicas in them.
 enum LogDirs: Tool {
     static let name = "log-dirs"
     static let summary = "Show the log directories of brokers and the size of each replica."
@@ -81,7 +81,7 @@ enum LogDirs: Tool {
         brokers.map { "\($0.rawValue)" }.joined(separator: ",")
     }
 
-    /// Broker ids separated by commas, ascending; empty if there is no text.
+    /// Parses comma-separated broker IDs and sorts them. Returns an empty array if `text` is nil.
     static func brokers(_ text: String?, of flag: String) throws(ToolFailure) -> [BrokerID] {
         var brokers: Set<BrokerID> = []
         for word in words(text) {
@@ -93,7 +93,7 @@ enum LogDirs: Tool {
         return brokers.sorted()
     }
 
-    /// One line, members in Kafka's order. No topics stand for all.
+    /// Formats Kafka's single-line JSON output, with fields in Kafka's order. An empty `topics` selects all topics.
     static func json(
         _ brokers: [(BrokerID, [LogDirectoryDescription])], topics: Set<Identifier>
     ) -> String {
@@ -119,7 +119,7 @@ enum LogDirs: Tool {
             + "\"partitions\":[\(partitions.joined(separator: ","))]}"
     }
 
-    /// The class by which Kafka's tool calls the error that directories have.
+    /// Returns the Java exception class name that Kafka's tool prints for a log directory error.
     private static func javaName(_ error: ErrorCode) -> String {
         error == .kafkaStorageError
             ? "org.apache.kafka.common.errors.KafkaStorageException" : error.name

@@ -8,7 +8,7 @@ internal import Wire
 
 /// Prints a `.log` or `.checkpoint` file batch by batch, holding one batch in memory at a time.
 struct LogDump {
-    /// What keys and values are.
+    /// The decoder for record keys and values.
     enum Decoder: Sendable {
         case text
         case metadata
@@ -54,7 +54,7 @@ struct LogDump {
     private let path: String
     private let options: Options
     private let output: ToolOutput
-    /// For stderr, once everything is printed.
+    /// The problems found, which are printed to stderr after the dump.
     private(set) var problems: [String] = []
 
     init(_ file: any File, path: String, options: Options, output: ToolOutput) {
@@ -100,7 +100,7 @@ struct LogDump {
         }
     }
 
-    /// The batch at `position`; nil if no whole one is there.
+    /// Reads the batch at `position`. Returns nil if there is no complete batch or it exceeds `--max-message-size`.
     private mutating func batch(
         at position: Int64, _ size: Int64
     ) throws(FileError) -> RecordBatchView? {
@@ -122,7 +122,7 @@ struct LogDump {
         }
     }
 
-    // MARK: Lines
+    // MARK: Output
 
     static func line(_ batch: RecordBatchView, at position: Int64) -> String {
         let horizon =
@@ -173,7 +173,7 @@ struct LogDump {
         return options.showsData ? text + data(of: record) : text
     }
 
-    /// Key and value, each only if it is there.
+    /// Formats the record's key and value, omitting either one if it is null.
     private func data(of record: Record) -> String {
         let key: String?
         let value: String?
@@ -198,7 +198,7 @@ struct LogDump {
         do {
             let read = try CoordinatorRecord(
                 log, key: key, value: record.value, unpacksMembers: true)
-            // Type and version stand in quotes here, in the console consumer's formatters they do not.
+            // The type and version are quoted here, unlike in the console consumer's formatters.
             let value = read.value.map { "{\"version\":\"\($0.version)\",\"data\":\($0.json)}" }
             return ("{\"type\":\"\(read.type)\",\"data\":\(read.key)}", value ?? "<DELETE>")
         } catch {
@@ -212,7 +212,7 @@ struct LogDump {
     private static func metadata(_ value: SharedBytes) -> String {
         do {
             let record = try MetadataRecord(framed: value)
-            // The frame: its own version, the type, and the version that the record was written at.
+            // The frame header holds the frame version, the record type and the record version.
             var frame = ByteReader(value)
             _ = try frame.unsignedVarint()
             _ = try frame.unsignedVarint()
@@ -258,7 +258,7 @@ struct LogDump {
         _ label: String, _ type: R.Type, _ control: ControlRecord
     ) -> String {
         do {
-            // The body begins with its own version; what this build does not know is read as the newest.
+            // The value starts with its version. A version that is too new is decoded as the newest supported version.
             var ahead = ByteReader(control.value)
             let written = try ahead.int16()
             let version = min(max(written, R.validVersions.lowerBound), R.validVersions.upperBound)

@@ -5,10 +5,10 @@ internal import Model
 internal import Networking
 internal import Platform
 
-/// `add-controller` and `remove-controller` (KIP-853).
+/// The `add-controller` and `remove-controller` subcommands (KIP-853).
 extension MetadataQuorum {
-    /// Adds the controller whose own configuration `--command-config` names: its id, the directory id in its
-    /// metadata directory, and where it listens, are read from there.
+    /// Adds a controller to the quorum. `--command-config` names the controller's configuration file, which provides
+    /// its node ID, its listeners, and the metadata directory that holds its directory ID.
     static func addController(
         _ arguments: Arguments, on host: ToolHost
     ) async throws(ToolFailure) {
@@ -88,7 +88,7 @@ extension MetadataQuorum {
                     BrokerID(Int32(id)), directory: DirectoryID(directory))
             }
         }
-        // Two spaces in the first, as Kafka's tool has it.
+        // The dry-run message contains a double space, to match Kafka's output.
         let began = arguments.has("dry-run") ? "DRY RUN of removing " : "Removed"
         host.output.line("\(began) KRaft controller \(id) with directory id \(directory)")
         await admin.close()

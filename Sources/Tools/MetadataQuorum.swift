@@ -1,7 +1,8 @@
 internal import Client
 internal import Model
 
-/// `kafka-metadata-quorum`: who leads the metadata quorum, how far its replicas are, and who votes.
+/// The `kafka-metadata-quorum` tool, which describes the KRaft quorum's leader, voters and replication lag, and adds or
+/// removes controllers.
 enum MetadataQuorum: Tool {
     static let name = "metadata-quorum"
     static let summary = "Describe the controller quorum; add or remove controllers."
@@ -110,7 +111,7 @@ enum MetadataQuorum: Tool {
         ]
     }
 
-    // MARK: Lines
+    // MARK: Output
 
     static func status(_ quorum: QuorumDescription, clusterID: String) -> [String] {
         let leader = quorum.voters.first { $0.id == quorum.leaderID }
@@ -128,7 +129,8 @@ enum MetadataQuorum: Tool {
         return rows.map { Format.left($0.0, 24) + $0.1 }
     }
 
-    /// How long ago the slowest voter was caught up, by the leader's clock: 0 if all are, -1 if not known.
+    /// Returns the milliseconds since the slowest voter was last caught up, by the leader's clock. Returns 0 if no
+    /// voter lags, and -1 if the time is unknown.
     private static func lagTime(_ quorum: QuorumDescription, _ leader: QuorumReplica?) -> Int64 {
         guard let leader else { return -1 }
         let others = quorum.voters.filter { $0.id != leader.id }

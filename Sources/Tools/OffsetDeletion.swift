@@ -1,9 +1,9 @@
 internal import Client
 internal import Model
 
-/// `--delete-offsets` of the tools for groups that commit offsets of partitions.
+/// The `--delete-offsets` action for groups that commit per-partition offsets.
 enum OffsetDeletion {
-    /// Forgets what a group has committed in topics, or partitions of them.
+    /// Deletes a group's committed offsets for the given topics or partitions.
     static func run(
         of group: Identifier, in topics: [Identifier], _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
@@ -11,7 +11,8 @@ enum OffsetDeletion {
         return try await run(of: group, known, unknown: unknown, admin, host)
     }
 
-    /// - Parameter unknown: partitions, or whole topics, that are not there, to be told with the others.
+    /// - Parameter unknown: The partitions or topics that do not exist. They are reported as errors in the result
+    ///   table.
     static func run(
         of group: Identifier, _ partitions: [TopicPartition],
         unknown: [(topic: Identifier, partition: Int32?)] = [], _ admin: Admin, _ host: ToolHost

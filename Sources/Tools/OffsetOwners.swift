@@ -1,26 +1,26 @@
 internal import Client
 internal import Model
 
-/// The groups whose committed offsets are reset: what a reset must know of them.
+/// The operations of an offset reset that depend on the group type.
 protocol OffsetOwners: Sendable {
-    /// The groups that a command is about.
+    /// Returns the groups that the arguments select.
     func groups(_ arguments: Arguments, _ admin: Admin) async throws(ToolFailure) -> [Identifier]
-    /// As Kafka names it. Throws `refused(groupIdNotFound)` for a group that is not there.
+    /// Returns the group's state in Kafka's spelling. Throws `refused(groupIdNotFound)` if the group does not exist.
     func state(of group: Identifier, _ admin: Admin) async throws(ClientError) -> String
-    /// What a group has committed, as far as a reset may be about it.
+    /// Returns the group's committed offsets that are eligible for a reset.
     func committed(
         by group: Identifier, _ admin: Admin
     ) async throws(ClientError) -> [TopicPartition: CommittedOffset]
-    /// Why these partitions are not to be set; nil if they may.
+    /// Returns the reason why these partitions must not be reset, or nil if the reset is allowed.
     func objection(
         to partitions: [TopicPartition], of group: Identifier,
         committed: [TopicPartition: CommittedOffset]
     ) -> String?
-    /// The offsets of a group are set. Answers whether what had to follow was done.
+    /// Performs any follow-up work after a group's offsets were reset. Returns false if that work failed.
     func wasReset(_ group: Identifier, _ admin: Admin) async throws(ToolFailure) -> Bool
 }
 
-/// Groups of consumers, of either protocol.
+/// The offset reset operations for consumer groups, with either the classic or the consumer protocol.
 struct ConsumerOffsetOwners: OffsetOwners {
     func groups(_ arguments: Arguments, _ admin: Admin) async throws(ToolFailure) -> [Identifier] {
         try await ConsumerGroups.groups(arguments, admin)

@@ -2,7 +2,7 @@ internal import Client
 internal import Model
 
 extension OffsetResetter {
-    /// Nil unless a file is the method.
+    /// Reads the reset plans of `--from-file`. Returns nil for any other reset method.
     func filePlans(
         _ groups: [Identifier]
     ) throws(ToolFailure) -> [Identifier: [TopicPartition: Offset]]? {
@@ -10,7 +10,7 @@ extension OffsetResetter {
         return try Self.plans(try host.text(ofFile: path), groups: groups)
     }
 
-    /// Lines `topic,partition,offset`, or with a group before them.
+    /// Parses CSV lines of the form `topic,partition,offset` or `group,topic,partition,offset`.
     static func plans(
         _ text: String, groups: [Identifier]
     ) throws(ToolFailure) -> [Identifier: [TopicPartition: Offset]] {
@@ -32,7 +32,7 @@ extension OffsetResetter {
     }
 }
 
-/// One line of comma-separated values, with quotes.
+/// A parser for one CSV line, with support for quoted fields.
 enum CSVLine {
     static func cells(_ line: String) -> [String] {
         var cells = [""]

@@ -2,14 +2,14 @@ internal import Client
 internal import Model
 
 extension OffsetResetter {
-    /// Where to go from what a group has committed.
+    /// Returns the target offsets for a group with the given committed offsets.
     func offsets(
         _ committed: [TopicPartition: CommittedOffset], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
         try await offsets(of: try await wanted(committed, admin), committed, admin)
     }
 
-    /// The partitions that are named, or all that a group has committed.
+    /// Returns the partitions that `--topic` names or, without that flag, all partitions with a committed offset.
     func wanted(
         _ committed: [TopicPartition: CommittedOffset], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition] {
@@ -54,13 +54,13 @@ extension OffsetResetter {
         }
     }
 
-    /// A sum that ends at the ends of its type.
+    /// Adds two numbers and saturates on overflow.
     static func sum(_ a: Int64, _ b: Int64) -> Int64 {
         let (sum, isTooLarge) = a.addingReportingOverflow(b)
         return isTooLarge ? (b < 0 ? .min : .max) : sum
     }
 
-    /// The first record of a time; the end where none is that young.
+    /// Returns each partition's first offset at or after `time`, or its end offset if there is no such record.
     private func at(
         _ time: Timestamp, _ wanted: [TopicPartition], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
@@ -76,7 +76,7 @@ extension OffsetResetter {
         return found
     }
 
-    /// Offsets beyond an end of the log become that end.
+    /// Clamps each offset to the range between the partition's earliest and latest offsets.
     func within(
         _ offsets: [TopicPartition: Offset], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
@@ -98,7 +98,7 @@ extension OffsetResetter {
         return kept
     }
 
-    /// What leaders tell of these partitions; a failure for one ends it.
+    /// Lists the offsets of the partitions. Throws if the lookup fails for any partition.
     static func listed(
         _ partitions: [TopicPartition], _ spec: OffsetSpec, _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
@@ -116,7 +116,7 @@ extension OffsetResetter {
         return found
     }
 
-    /// The partitions that `topic` or `topic:0,1` name, ascending, if all of them are there.
+    /// Resolves `topic` or `topic:0,1` arguments to sorted partitions. Throws if a topic or partition does not exist.
     static func existing(
         _ names: [Identifier], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition] {
@@ -129,7 +129,8 @@ extension OffsetResetter {
         return known
     }
 
-    /// The partitions that `topic` or `topic:0,1` name, ascending, and the partitions and topics that are not there.
+    /// Resolves `topic` or `topic:0,1` arguments to the sorted existing partitions and the unknown topics and
+    /// partitions.
     static func partitions(
         of names: [Identifier], _ admin: Admin
     ) async throws(ToolFailure) -> (

@@ -1,8 +1,8 @@
 internal import Client
 internal import Model
 
-/// `kafka-consumer-groups --reset-offsets`: sets what groups without members have committed, or shows what it
-/// would set.
+/// The `--reset-offsets` action of `kafka-consumer-groups`. It sets the committed offsets of inactive groups, or prints
+/// the new offsets in a dry run.
 struct OffsetResetter {
     static let flags = [
         Flag("topic", .values("topic[:0,1]"), "A topic, optionally with partitions. Repeatable."),
@@ -26,7 +26,7 @@ struct OffsetResetter {
         Flag("export", "Print the new offsets as CSV."),
     ]
 
-    /// Where to go.
+    /// The reset strategy, which determines the target offsets.
     enum Method: Hashable {
         case earliest
         case latest
@@ -66,7 +66,7 @@ struct OffsetResetter {
         }
     }
 
-    /// What one of these flags asks for.
+    /// Parses the reset strategy that `flag` selects.
     static func method(
         _ flag: String, _ arguments: Arguments
     ) throws(ToolFailure) -> Method {
@@ -128,7 +128,8 @@ struct OffsetResetter {
         return isWhole ? ExitCode.success : ExitCode.failure
     }
 
-    /// Where a group is to go, by the file's plans or by what it has committed; nil if that cannot be, which is told.
+    /// Returns a group's target offsets, from the file's plan or from its committed offsets. Prints an error and
+    /// returns nil if the group cannot be reset.
     private func offsets(
         of group: Identifier, _ plans: [Identifier: [TopicPartition: Offset]]?, _ admin: Admin,
         _ owners: some OffsetOwners
@@ -153,7 +154,8 @@ struct OffsetResetter {
         return try await offsets(of: wanted, committed, admin)
     }
 
-    /// Offsets of a group with members would be overwritten by them.
+    /// Returns true if the group has no members, and prints an error otherwise. Active members would overwrite the new
+    /// offsets.
     private func isInactive(
         _ group: Identifier, _ admin: Admin, _ owners: some OffsetOwners
     ) async throws(ToolFailure) -> Bool {

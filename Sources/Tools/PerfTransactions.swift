@@ -1,18 +1,19 @@
 internal import Client
 internal import Model
 
-/// The transactions of a producer test, which its records know nothing of: the coordinator hears of their ends here.
+/// The transaction control of the producer performance test. It initializes the producer ID and commits through the
+/// admin client, separately from the produce path.
 struct PerfTransactions: Sendable {
     typealias Identity = (id: ProducerID, epoch: Int16)
 
     private let id: Identifier
     private let admin: Admin
-    /// How long records are gathered in one.
+    /// How long each transaction stays open for records.
     let length: Duration
-    /// Who writes the first.
+    /// The producer ID and epoch of the first transaction.
     let first: Identity
 
-    /// How long the coordinator waits for an end before it aborts.
+    /// The margin that is added to `length` to form the transaction timeout.
     private static let patience = Duration.seconds(60)
 
     init(_ id: Identifier, length: Duration, _ admin: Admin) async throws(ToolFailure) {
@@ -24,7 +25,7 @@ struct PerfTransactions: Sendable {
         }
     }
 
-    /// Commits, and tells as who to go on.
+    /// Commits the open transaction and passes the producer ID and epoch for the next one to `then`.
     func commit(
         _ producer: Identity, then: @escaping @Sendable (Result<Identity, ClientError>) -> Void
     ) {

@@ -3,7 +3,7 @@ internal import Compression
 internal import Configuration
 
 extension ProducerConfiguration {
-    /// Takes over the producer properties that are known.
+    /// Applies the supported producer properties and ignores all others.
     mutating func apply(_ properties: Properties) throws(ToolFailure) {
         for key in properties.keys {
             guard let value = properties[key] else { continue }

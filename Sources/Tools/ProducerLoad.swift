@@ -4,8 +4,8 @@ internal import Model
 internal import Platform
 internal import Ports
 
-/// The run of a producer test. It lives on the client's loop and gives records straight to the driver, so
-/// that what is measured is the client and not the way to it.
+/// One run of the producer performance test. It runs on the client's event loop and passes records directly to the
+/// `ClientDriver`, so that the measurement excludes the handoff to that loop.
 final class ProducerLoad {
     private let load: PerfLoad
     private let driver: ClientDriver
@@ -13,10 +13,10 @@ final class ProducerLoad {
     private let output: ToolOutput
     private var keys: PerfKeys
     private let transactions: PerfTransactions?
-    /// Who writes the transaction that is open, since when; the time is nil until its first record.
+    /// The producer ID and epoch of the open transaction. `transactionBegan` is nil until its first record.
     private var producer: PerfTransactions.Identity?
     private var transactionBegan: Instant?
-    /// The transaction has lasted long enough: it is committed when all its records are written.
+    /// True once the transaction has reached its duration. It is committed when all its records are acknowledged.
     private var isEnding = false
     private var given: Int64 = 0
     private var settled: Int64 = 0
@@ -40,7 +40,7 @@ final class ProducerLoad {
         var longest = 0.0
     }
 
-    /// Records given before the loop looks after its connections.
+    /// The maximum number of records to send before yielding to the event loop's network I/O.
     private static let recordsPerTurn = 2_000
 
     init(
@@ -55,7 +55,7 @@ final class ProducerLoad {
         driver = ClientDriver(client, producer: settings, runtime: runtime)
     }
 
-    /// Writes everything; `completion` hears how many records failed. The test keeps itself alive until
+    /// Starts sending all records. `completion` receives the number of failed records. The object retains itself until
     /// then.
     func start(_ completion: @escaping (Int64) -> Void) {
         self.completion = completion
@@ -68,7 +68,7 @@ final class ProducerLoad {
         report()
     }
 
-    // MARK: Giving
+    // MARK: Sending
 
     private func fillLater() {
         guard !isFilling else { return }
@@ -97,12 +97,13 @@ final class ProducerLoad {
             }
             given += 1
         }
-        // The loop must breathe: its connections are served between two rounds.
+        // Yield to the event loop, so that it can perform network I/O between rounds.
         let next = LoopBound(self, on: loop)
         loop.post { next.take().fillLater() }
     }
 
-    /// Nothing more will be given. If all was refused at once, no delivery is to come.
+    /// Flushes after the last record was sent. If every record has already completed or failed, no delivery callback
+    /// will follow, so the run commits immediately.
     private func allGiven(_ now: Instant) {
         guard settled < load.total else { return commit(now) }
         driver.flush()
@@ -115,7 +116,8 @@ final class ProducerLoad {
         driver.beginTransaction(as: producer.id, epoch: producer.epoch)
     }
 
-    /// All that was given is written, or has failed: goes on with the next transaction, or ends.
+    /// Commits the open transaction, then starts the next one or finishes the run. All sent records must have been
+    /// acknowledged or have failed.
     private func commit(_ now: Instant) {
         guard let transactions, let producer, transactionBegan != nil else { return finish(now) }
         transactionBegan = nil
@@ -129,7 +131,7 @@ final class ProducerLoad {
         switch result {
         case .success(let next): begin(as: next)
         case .failure(let error):
-            // None of its records count, and nobody may write on.
+            // The transaction's records are not committed, and the producer cannot continue.
             output.error("The transaction was not committed: \(error.description)")
             failed = max(failed, 1)
             return finish(SystemClock.monotonic())
@@ -145,7 +147,7 @@ final class ProducerLoad {
         return ProducerRecord(topic: load.topic, key: keys.key(of: given), value: value)
     }
 
-    /// How many records may have been given by now.
+    /// Returns the total number of records that the `--throughput` limit allows up to `now`.
     private func allowed(at now: Instant) -> Int64 {
         guard load.rate > 0 else { return .max }
         let elapsed = Double((now - start).inNanoseconds) / 1e9
@@ -157,7 +159,7 @@ final class ProducerLoad {
         loop.arm(at: loop.now + .nanoseconds(pause)) { [self] in fillLater() }
     }
 
-    // MARK: Counting
+    // MARK: Statistics
 
     private func delivered(_ delivery: Delivery) {
         let now = SystemClock.monotonic()
@@ -172,7 +174,7 @@ final class ProducerLoad {
         if settled >= load.total || isEnding && settled == given { commit(now) }
     }
 
-    /// Counts records that are not written; a reason is told once in a row.
+    /// Counts failed records. Consecutive identical errors are printed only once.
     private func refused(_ count: Int64, _ reason: String, _ error: ClientError) {
         if lastFailure != error { output.error(reason) }
         lastFailure = error
@@ -200,7 +202,7 @@ final class ProducerLoad {
         steadyBytes += size
     }
 
-    // MARK: Lines
+    // MARK: Output
 
     private func report() {
         loop.arm(at: loop.now + load.interval) { [self] in

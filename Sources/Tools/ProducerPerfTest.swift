@@ -3,7 +3,8 @@ internal import Client
 internal import Model
 internal import Ports
 
-/// `kafka-producer-perf-test`: writes records as fast as they go, or at a given rate.
+/// The `kafka-producer-perf-test` tool, which produces records at maximum speed or at a fixed rate (Kafka's
+/// `ProducerPerformance`).
 enum ProducerPerfTest: Tool {
     static let name = "producer-perf-test"
     static let summary = "Measure producer throughput and latency."
@@ -37,7 +38,7 @@ enum ProducerPerfTest: Tool {
             "Commit after so long, 3000 if only the id is given."),
     ]
 
-    /// As Kafka's tool names itself if only the length of transactions is given.
+    /// The transactional ID that Kafka's tool uses if only a transaction duration is given.
     private static let transactionalID = "performance-producer-default-transactional-id"
 
     static func run(
@@ -108,7 +109,7 @@ enum ProducerPerfTest: Tool {
     }
 }
 
-/// The keys of a producer test.
+/// The record key generator of the producer performance test.
 struct PerfKeys: Sendable {
     enum Distribution: String, CaseIterable {
         case none
@@ -138,7 +139,7 @@ struct PerfKeys: Sendable {
         UInt64(bitPattern: try arguments.number("random-seed") ?? 0)
     }
 
-    /// The key of the record of that number.
+    /// Returns the key for the record with index `number`.
     mutating func key(of number: Int64) -> SharedBytes? {
         switch distribution {
         case .none: nil
@@ -148,16 +149,16 @@ struct PerfKeys: Sendable {
     }
 }
 
-/// What a run of the producer test writes.
+/// The workload of the producer performance test.
 struct PerfLoad: Sendable {
     let topic: Identifier
-    /// Used in turn; empty for rising numbers.
+    /// The record values, used round-robin. Empty with `--payload-monotonic`.
     let payloads: [SharedBytes]
     let isMonotonic: Bool
     let keys: PerfKeys
     let total: Int64
     let warmup: Int64
-    /// Records each second, or -1.
+    /// The maximum number of records per second, or -1 for no limit.
     let rate: Int64
     let interval: Duration
 }

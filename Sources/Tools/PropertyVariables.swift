@@ -3,9 +3,11 @@ internal import Patterns
 internal import Platform
 internal import Ports
 
-/// What variables of property files stand for on this machine: its environment and its files.
+/// The resolver of config provider variables in property files. It reads the local environment and files.
 public enum PropertyVariables {
-    /// The properties with the values of their variables.
+    /// Returns the properties with all config provider variables replaced by their values.
+    ///
+    /// - Throws: `SettingProblem` if a provider is misconfigured, or a path is unreadable or not allowed.
     public static func fill(_ properties: Properties) throws(SettingProblem) -> Properties {
         try fill(properties, environment: HostProcess.environment)
     }
@@ -48,7 +50,8 @@ public enum PropertyVariables {
         }
     }
 
-    /// Whether a variable of the environment may be read: if the pattern is found anywhere in its name.
+    /// Returns true if the provider may read the environment variable. `allowlist.pattern` may match any part of the
+    /// name.
     private static func allows(
         _ provider: ConfigProvider, name: String
     ) throws(SettingProblem) -> Bool {
@@ -60,7 +63,7 @@ public enum PropertyVariables {
         }
     }
 
-    /// Refuses a path that leads out of those that are allowed.
+    /// Throws if `path` is outside the provider's allowed paths.
     private static func check(
         _ provider: ConfigProvider, _ path: String
     ) throws(SettingProblem) {

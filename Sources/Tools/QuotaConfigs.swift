@@ -1,16 +1,16 @@
 internal import Client
 internal import Model
 
-/// `kafka-configs` for users, clients and addresses, whose settings are quotas (KIP-546); see `ScramConfigs` for what
-/// else users have.
+/// The part of `kafka-configs` that handles quotas of users, clients and IP addresses (KIP-546). `ScramConfigs` handles
+/// the SCRAM credentials of users.
 enum QuotaConfigs {
     struct Row: Sendable {
         let kind: QuotaEntityPart.Kind
-        /// As messages call one of it.
+        /// The singular name of the entity type, for messages.
         let singular: String
-        /// As `--entity-type` calls it.
+        /// The plural name of the entity type, as `--entity-type` accepts it.
         let plural: String
-        /// As descriptions call it.
+        /// The name of the entity type in `--describe` output.
         let shown: String
     }
 
@@ -20,7 +20,7 @@ enum QuotaConfigs {
         Row(kind: .address, singular: "ip", plural: "ips", shown: "ip"),
     ]
 
-    /// What brokers do not bound yet.
+    /// The quotas that brokers do not enforce yet.
     static let withoutEffect = ["request_percentage"]
 
     static let shortFlags = rows.flatMap { row in
@@ -34,10 +34,11 @@ enum QuotaConfigs {
         ]
     }
 
-    /// Types and names as they were given. No name: all of the type; an empty one: the default.
+    /// The entity types and names from the command line. A nil name selects all entities of the type, and an empty name
+    /// selects the default entity.
     typealias Subject = [(row: Row, name: String?)]
 
-    /// Nil if the flags name something else than users, clients and addresses.
+    /// Parses the quota entity. Returns nil if the flags select a type other than users, clients and IP addresses.
     static func subject(_ arguments: Arguments) throws(ToolFailure) -> Subject? {
         var types = arguments.values("entity-type")
         var names: [String] = []
@@ -139,7 +140,7 @@ enum QuotaConfigs {
             case .delete(let key): limits.append((key, nil))
             case .set(let key, let text), .append(let key, let text), .subtract(let key, let text):
                 guard let value = Double(text) else {
-                    // The value is not shown: under a misspelt name it may be a password.
+                    // The message omits the value, because it may be a password under a misspelled key.
                     throw .failed("The quota \(key) must be a number")
                 }
                 limits.append((key, value))

@@ -1,7 +1,7 @@
 internal import Client
 internal import Model
 
-/// `kafka-reassign-partitions`: moves replicas between brokers, and between the log directories of a broker.
+/// The `kafka-reassign-partitions` tool, which moves replicas between brokers or between a broker's log directories.
 enum ReassignPartitions: Tool {
     static let name = "reassign-partitions"
     static let summary = "Move partition replicas between brokers or log directories."
@@ -72,7 +72,7 @@ enum ReassignPartitions: Tool {
         return code
     }
 
-    /// Flags that go with each action, beside those that say whom to ask.
+    /// The flags that each action accepts in addition to the connection flags.
     private static let flagsByAction: [String: [String]] = [
         "generate": ["topics-to-move-json-file", "broker-list", "disable-rack-aware"],
         "execute": [
@@ -146,7 +146,7 @@ enum ReassignPartitions: Tool {
         return ExitCode.success
     }
 
-    /// The same with the log directories that replicas lie in, as far as their brokers run.
+    /// Returns the plan with the current log directory of each replica on a running broker.
     static func located(
         _ plan: ReassignmentPlan, _ admin: Admin
     ) async throws(ToolFailure) -> ReassignmentPlan {
@@ -175,7 +175,7 @@ enum ReassignPartitions: Tool {
             })
     }
 
-    /// Where replicas are, and where they might be.
+    /// Returns the current replica assignment and a proposed assignment on `brokers`.
     static func proposal(
         _ topics: [TopicDescription], on brokers: [(id: BrokerID, rack: Identifier?)]
     ) throws(ToolFailure) -> (current: ReassignmentPlan, proposed: ReassignmentPlan) {
@@ -183,7 +183,7 @@ enum ReassignPartitions: Tool {
         var proposed: [ReassignmentPlan.Entry] = []
         for topic in topics {
             let factor = topic.partitions.first?.replicas.count ?? 0
-            // The leaders of the next topic go on where this one's end.
+            // Continue the round-robin leader placement where the previous topic ended.
             let spread = try ReplicaSpread.replicas(
                 of: topic.partitions.count, factor: factor, on: brokers, start: proposed.count)
             for (partition, replicas) in zip(topic.partitions, spread) {
@@ -195,7 +195,7 @@ enum ReassignPartitions: Tool {
         return (ReassignmentPlan(current), ReassignmentPlan(proposed))
     }
 
-    /// Topics by name; one that is not there fails, or is passed over.
+    /// Describes the topics. An unknown topic is an error unless `passesOverMissing` is set.
     static func describe(
         _ topics: [Identifier], _ admin: Admin, passesOverMissing: Bool = false
     ) async throws(ToolFailure) -> [TopicDescription] {
@@ -215,7 +215,7 @@ enum ReassignPartitions: Tool {
         return found
     }
 
-    /// Limits in bytes a second, as far as they were given; a negative one is none.
+    /// The replication throttles in bytes per second. A throttle is nil if its flag is absent or negative.
     struct Throttle {
         let betweenBrokers: Int64?
         let betweenDirectories: Int64?

@@ -2,12 +2,12 @@ internal import Client
 internal import Model
 internal import Wire
 
-/// Where replicas shall lie: the JSON that `reassign-partitions` reads and writes.
+/// A target replica assignment, in the JSON format that `kafka-reassign-partitions` reads and writes.
 struct ReassignmentPlan: Equatable {
     struct Entry: Equatable {
         let partition: TopicPartition
         let replicas: [BrokerID]
-        /// Of each replica; `any` leaves it to the broker.
+        /// The log directory of each replica. `any` lets the broker choose.
         let directories: [String]
 
         init(_ partition: TopicPartition, _ replicas: [BrokerID], _ directories: [String]? = nil) {
@@ -19,10 +19,10 @@ struct ReassignmentPlan: Equatable {
         static let any = "any"
     }
 
-    /// By topic and number.
+    /// The entries, sorted by topic and partition.
     var entries: [Entry]
 
-    /// Ascending, each once.
+    /// The distinct topics of the plan, sorted by name.
     var topics: [Identifier] { Set(entries.map(\.partition.topic)).sorted() }
 
     init(_ entries: [Entry]) { self.entries = entries.sorted { $0.partition < $1.partition } }
@@ -83,7 +83,7 @@ struct ReassignmentPlan: Equatable {
         return Entry(partition, brokers, directories)
     }
 
-    /// One line, members in Kafka's order.
+    /// The plan as single-line JSON, with fields in Kafka's order.
     var json: String {
         let parts = entries.map { entry in
             let replicas = entry.replicas.map { "\($0.rawValue)" }.joined(separator: ",")
@@ -95,7 +95,7 @@ struct ReassignmentPlan: Equatable {
         return "{\"version\":1,\"partitions\":[\(parts.joined(separator: ","))]}"
     }
 
-    /// Topics named in `{"topics":[{"topic":"t"}],"version":1}`, each once, in its order.
+    /// Parses `{"topics":[{"topic":"t"}],"version":1}` and returns the topics in file order. Duplicates are an error.
     static func topics(parsing text: String, of path: String) throws(ToolFailure) -> [Identifier] {
         let json: JSONValue
         do { json = try JSONValue(parsing: text) } catch { throw .failed("\(path): \(error)") }
@@ -117,10 +117,10 @@ struct ReassignmentPlan: Equatable {
     }
 }
 
-/// Spreads partitions over brokers: leaders in turn, followers at a growing distance behind them, racks in turn where
-/// they are told.
+/// The replica placement of `--generate`. Leaders are assigned round-robin and followers at an increasing shift from
+/// the leader. Replicas alternate between racks if the brokers have racks.
 enum ReplicaSpread {
-    /// - Parameter start: the broker, by its place, that the first partition's leader is on.
+    /// - Parameter start: The index of the broker that leads the first partition.
     static func replicas(
         of count: Int, factor: Int, on brokers: [(id: BrokerID, rack: Identifier?)], start: Int
     ) throws(ToolFailure) -> [[BrokerID]] {
@@ -138,7 +138,7 @@ enum ReplicaSpread {
             while chosen.count < factor {
                 let step = 1 + distance % max(1, arranged.count - 1)
                 distance += 1
-                // Every distance is met before this comes round, so each broker is tried.
+                // The step cycles through every distance, so every broker is eventually tried.
                 let next = (first + step) % arranged.count
                 guard !chosen.contains(next) else { continue }
                 guard used.count >= racks || !used.contains(arranged[next].rack) else { continue }
@@ -149,13 +149,13 @@ enum ReplicaSpread {
         }
     }
 
-    /// Neighbours on different racks; a broker without one stands on its own.
+    /// Orders the brokers so that neighbors are on different racks. A broker without a rack counts as its own rack.
     private static func alternating(
         _ brokers: [(id: BrokerID, rack: Identifier?)]
     ) -> [(id: BrokerID, rack: Identifier)] {
         var byRack: [Identifier: [BrokerID]] = [:]
         for broker in brokers.sorted(by: { $0.id < $1.id }) {
-            // A name that no rack has: names are not empty.
+            // A broker without a rack gets a synthetic rack name that cannot collide with a real one.
             byRack[broker.rack ?? "\u{0}\(broker.id.rawValue)", default: []].append(broker.id)
         }
         let hasRacks = brokers.contains { $0.rack != nil }

@@ -1,13 +1,13 @@
 internal import Client
 internal import Model
 
-/// One call of `reassign-partitions` with a file of moves: begins them, tells how far they are, or ends them.
+/// The `--execute`, `--verify` and `--cancel` actions of `kafka-reassign-partitions` for one reassignment plan.
 struct ReassignmentRun {
     let admin: Admin
     let output: ToolOutput
     let plan: ReassignmentPlan
 
-    /// Replicas of the plan that shall lie in a certain directory.
+    /// The replicas for which the plan specifies a log directory.
     private var placed: [(partition: TopicPartition, broker: BrokerID, path: String)] {
         plan.entries.flatMap { entry in
             zip(entry.replicas, entry.directories).compactMap { broker, path in
@@ -16,7 +16,7 @@ struct ReassignmentRun {
         }
     }
 
-    /// Where the replicas of the plan's topics are.
+    /// Returns the current replica assignment of the plan's topics.
     private func current(
         passesOverMissing: Bool = false
     ) async throws(ToolFailure) -> [TopicPartition: [BrokerID]] {
@@ -104,7 +104,8 @@ extension ReassignmentRun {
             "Successfully started partition reassignment\(plural(plan.entries.count)) for \(names)")
     }
 
-    /// A replica on its way to its broker may not be there yet: asked again for a while.
+    /// Moves replicas to their target log directories. It retries until the timeout `patience`, because a reassigned
+    /// replica may not exist on its new broker yet.
     private func place(within patience: Duration) async throws(ToolFailure) {
         var left = placed
         var waited = Duration.zero
@@ -159,7 +160,7 @@ extension ReassignmentRun {
             output.line(
                 Self.sentence(entry, moving[entry.partition], present[entry.partition]))
         }
-        // Moves of other plans are slowed down by the same limits.
+        // Other reassignments share the same throttles, so keep the throttles until none is active.
         var isOver = moving.isEmpty
         for (line, isDone) in try await placements() {
             output.line(line)
@@ -182,7 +183,7 @@ extension ReassignmentRun {
             + "\(ReassignPartitions.list(entry.replicas))."
     }
 
-    /// Of each replica that has a place in the plan, a line, and whether it is there.
+    /// Returns a status line for each log directory move, and whether the move is complete.
     private func placements() async throws(ToolFailure) -> [(String, Bool)] {
         var lines: [(String, Bool)] = []
         for broker in Set(placed.map(\.broker)).sorted() {
@@ -262,7 +263,7 @@ extension ReassignmentRun {
         return ExitCode.success
     }
 
-    /// Moving a replica to where it is ends its move.
+    /// Cancels the log directory moves by moving each replica to its current directory.
     private func cancelPlacements() async throws(ToolFailure) {
         guard !placed.isEmpty else { return }
         var cancelled: [String] = []

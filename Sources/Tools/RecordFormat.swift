@@ -4,13 +4,13 @@ internal import Configuration
 internal import Model
 internal import Records
 
-/// How records become lines: `kafka-console-consumer --formatter` and `--formatter-property`.
+/// The output format of `kafka-console-consumer`, as configured by `--formatter` and `--formatter-property`.
 struct RecordFormat: Sendable {
-    /// What of a record is printed, by Kafka's names of classes.
+    /// The supported message formatters, which are selected by Kafka's class names.
     enum Formatter: Sendable {
         case fields
         case nothing
-        /// One JSON object for each record of these types.
+        /// Prints one JSON object for each coordinator record of the given types.
         case coordinator(CoordinatorRecord.Log, types: Set<Int16>)
 
         private static let byClass: [String: Formatter] = [
@@ -32,7 +32,7 @@ struct RecordFormat: Sendable {
         }
     }
 
-    /// Why a record cannot be printed.
+    /// An error that occurred while formatting a record.
     struct Fault: Error {
         let reason: String
     }
@@ -93,9 +93,9 @@ struct RecordFormat: Sendable {
         }
     }
 
-    /// Appends the record's line, if it has one.
+    /// Appends the formatted record to `bytes`. Some formatters produce no output for a record.
     ///
-    /// - Parameter deliveryCount: how often a share group has delivered it.
+    /// - Parameter deliveryCount: The record's delivery count in a share group.
     func append(
         _ record: ConsumerRecord, deliveryCount: Int16? = nil, to bytes: inout [UInt8]
     ) throws(Fault) {
@@ -108,7 +108,7 @@ struct RecordFormat: Sendable {
                 let read = try CoordinatorRecord(log, key: key, value: record.value)
                 if types.contains(read.type) { bytes += (read.line + "\n").utf8 }
             } catch {
-                // Types that are not known are passed over, as Kafka's formatters do.
+                // Skip unknown record types, as Kafka's formatters do.
                 guard case .unreadable(let cause) = error else { return }
                 throw Fault(reason: "the record at offset \(record.offset.rawValue): \(cause)")
             }
@@ -132,7 +132,7 @@ struct RecordFormat: Sendable {
             isFirst = false
             try append(field, deserializer, to: &bytes)
         }
-        // Nothing is wanted of a record: it has no line.
+        // If no field is printed, omit the line separator too.
         guard !isFirst else { return }
         bytes += lineSeparator.utf8
     }

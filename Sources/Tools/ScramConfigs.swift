@@ -3,14 +3,15 @@ internal import Client
 internal import Model
 internal import Ports
 
-/// `kafka-configs` for what users log in with by SCRAM (KIP-554): `SCRAM-SHA-256=[iterations=8192,password=secret]`.
+/// The part of `kafka-configs` that handles SCRAM credentials (KIP-554), such as
+/// `SCRAM-SHA-256=[iterations=8192,password=secret]`.
 enum ScramConfigs {
-    /// Rounds of hashing if the user asks for none: the fewest that are allowed, as with Kafka.
+    /// The default iteration count. As in Kafka, it is the allowed minimum.
     static let iterations = ScramMechanism.iterations.lowerBound
-    /// 130 bits, as RFC 5802 wishes for nonces, and some more.
+    /// The salt length in bytes, which gives more than 130 random bits (see RFC 5802 on nonces).
     private static let saltCount = 24
 
-    /// Whether the changes are of credentials; they do not go together with quotas.
+    /// Returns true if the changes alter SCRAM credentials. Throws if they mix credentials and quotas.
     static func areMeant(_ changes: [ConfigChange]) throws(ToolFailure) -> Bool {
         let count = changes.count { ScramMechanism(name: $0.key) != nil }
         guard count == 0 || count == changes.count else {
@@ -78,7 +79,8 @@ enum ScramConfigs {
         SharedBytes((0..<saltCount).map { _ in UInt8(truncatingIfNeeded: entropy.next()) })
     }
 
-    /// `iterations=N,password=TEXT`, the first of them optional. A password may have commas, so it comes last.
+    /// Parses `iterations=N,password=TEXT`, where `iterations` is optional. The password comes last because it may
+    /// contain commas.
     private static func parse(
         _ text: String, of mechanism: ScramMechanism
     ) throws(ToolFailure) -> (password: String, iterations: Int32) {

@@ -2,8 +2,8 @@ internal import Configuration
 internal import Networking
 internal import Platform
 
-/// `kafka-server-start`: a node. In the foreground it is the door's business (see `Tools.serverWords`);
-/// here are its place among the tools, and the start in the background.
+/// The `kafka-server-start` tool. This type declares the flags and implements `--daemon`. The executable runs a
+/// foreground node itself (see `Tools.serverWords`).
 enum ServerStart: Tool {
     static let name = "server-start"
     static let summary = "Run a node in the foreground, until SIGTERM or Ctrl-C."
@@ -17,7 +17,7 @@ enum ServerStart: Tool {
                 + "the program's directory."),
     ]
 
-    /// Whether a node is to run in this process.
+    /// Returns true if the arguments start a node in the foreground, in this process.
     static func isForeground(_ words: [String]) -> Bool {
         !words.contains { word in
             word.hasPrefix("-")
@@ -30,7 +30,7 @@ enum ServerStart: Tool {
             throw .usage("Missing required argument \"[server.properties]\"")
         }
         let overrides = arguments.values("override")
-        // What is wrong is told here: nobody may look into the log.
+        // Validate before daemonizing, so that errors appear on the terminal and not only in the log file.
         try check(file, overrides, host)
         guard host.fileSystem.isPlainFile(file) else {
             throw .failed("\(file) can be read only once: a node in the background needs a file")
@@ -39,7 +39,7 @@ enum ServerStart: Tool {
             let program = try HostProcess.executablePath()
             let directory = logDirectory(program)
             try host.makeDirectory(directory)
-            // A session of its own: the node stays when the terminal goes.
+            // `setsid` starts a new session, so the node keeps running when the terminal closes.
             _ = try ChildProcess(
                 path: "/bin/sh",
                 arguments: [
@@ -67,7 +67,8 @@ enum ServerStart: Tool {
         }
     }
 
-    /// Where Kafka's scripts put it: `logs` beside `bin`, unless LOG_DIR says otherwise.
+    /// Returns the directory for the node's output: `LOG_DIR` if set, otherwise `logs` next to `bin`, as in Kafka's
+    /// scripts.
     static func logDirectory(
         _ program: String, environment: [String: String] = HostProcess.environment
     ) -> String {

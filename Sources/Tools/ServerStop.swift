@@ -4,7 +4,7 @@ internal import Model
 internal import Platform
 internal import Ports
 
-/// `kafka-server-stop`: asks the nodes on this machine to shut down in order.
+/// The `kafka-server-stop` tool, which signals the nodes on this machine to shut down gracefully.
 enum ServerStop: Tool {
     static let name = "server-stop"
     static let summary = "Stop nodes on this machine: all, by role or by id."
@@ -14,7 +14,7 @@ enum ServerStop: Tool {
         Flag("node-id", .value("id"), "Only the node of this id."),
     ]
 
-    /// The command line of a process, as far as it is looked at.
+    /// The maximum number of bytes to read from a process's command line.
     private static let commandBytesMax = 64 << 10
 
     static func run(
@@ -37,7 +37,7 @@ enum ServerStop: Tool {
                 try HostProcess.terminate(process.id)
                 stopped += 1
             } catch {
-                // One that has just ended is stopped as well.
+                // The process may have just exited. Report the error and continue with the other nodes.
                 host.output.error("process \(process.id): \(error.reason)")
             }
         }
@@ -50,7 +50,7 @@ enum ServerStop: Tool {
         let words: [String]
     }
 
-    /// Processes that can be looked at; the others are not ours to stop.
+    /// Lists the processes whose command line is readable. This tool does not stop any others.
     private static func processes(on host: ToolHost) -> [Running] {
         let entries: [DirectoryEntry]
         do { entries = try host.fileSystem.list("/proc") } catch { return [] }
@@ -63,13 +63,13 @@ enum ServerStop: Tool {
                 guard let text = bytes.utf8 else { return nil }
                 return Running(id: id, words: text.split(separator: "\0").map(String.init))
             } catch {
-                // It has ended, or belongs to somebody else.
+                // The process has exited or belongs to another user.
                 return nil
             }
         }.sorted { $0.id < $1.id }
     }
 
-    /// The `server.properties` that a command line starts a node with; nil if it does not.
+    /// Returns the `server.properties` path in a process's command line, or nil if the process is not a node.
     static func configurationPath(_ words: [String]) -> String? {
         guard let (name, rest) = Tools.toolName(words), name == "server-start",
             let program = words.first?.split(separator: "/").last,
@@ -78,8 +78,8 @@ enum ServerStop: Tool {
         return rest.first { !$0.hasPrefix("-") }
     }
 
-    /// Whether a node's own file says that it is meant. One whose file is gone, or which has ended meanwhile, is
-    /// left alone.
+    /// Returns true if the node's configuration file has the requested role or node ID. Returns false if the file
+    /// cannot be read, for example because it was deleted or the process has exited.
     private static func matches(
         _ process: Running, _ file: String, role: String?, id: Int64?, _ host: ToolHost
     ) -> Bool {

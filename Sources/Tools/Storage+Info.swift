@@ -5,7 +5,7 @@ internal import Platform
 internal import Ports
 
 extension Storage {
-    /// Prints directories, what formatting wrote, and what is wrong.
+    /// Runs `storage info`, which prints the log directories, their `meta.properties` and any problems.
     static func info(
         _ arguments: Arguments, _ host: ToolHost
     ) throws(ToolFailure) -> Int32 {

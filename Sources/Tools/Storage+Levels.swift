@@ -1,7 +1,7 @@
 internal import Metadata
 
 extension Storage {
-    /// The level of `metadata.version` that a release stands for.
+    /// Returns the `metadata.version` level of `--release-version`, or the newest level if the flag is absent.
     static func release(_ arguments: Arguments) throws(ToolFailure) -> Int16 {
         guard let text = arguments.value("release-version") else {
             return MetadataVersion.newest.level
@@ -14,7 +14,7 @@ extension Storage {
         return level
     }
 
-    /// Levels that the flags ask for, `metadata.version` first.
+    /// Returns the feature levels that `--release-version` and `--feature` select, with `metadata.version` first.
     static func levels(
         _ arguments: Arguments
     ) throws(ToolFailure) -> [(name: String, level: Int16)] {
@@ -41,7 +41,7 @@ extension Storage {
             levels.append((name, level))
         }
         try checkDependencies(levels)
-        // metadata.version tells how to read the rest.
+        // `metadata.version` comes first, because it determines how the other records are read.
         return levels.sorted { a, b in
             let (isA, isB) = (
                 a.name == FeatureName.metadataVersion, b.name == FeatureName.metadataVersion
@@ -50,7 +50,8 @@ extension Storage {
         }
     }
 
-    /// A quorum has its voters in its log, or in its configuration; `kraft.version` says no other.
+    /// Checks that an explicit `kraft.version` matches the quorum type: 0 for static voters, and above 0 for a dynamic
+    /// quorum.
     static func checkQuorumLevel(
         _ arguments: Arguments, hasStaticVoters: Bool
     ) throws(ToolFailure) {

@@ -7,7 +7,8 @@ internal import Networking
 internal import Platform
 internal import Ports
 
-/// `kafka-storage`: prepares and describes a node's directories. It reads the server's own file.
+/// The `kafka-storage` tool, which formats and describes the log directories in a node's `server.properties` (Kafka's
+/// `StorageTool`).
 enum Storage: Tool {
     static let name = "storage"
     static let summary = "Format or inspect the log directories of a node."
@@ -109,12 +110,13 @@ enum Storage: Tool {
             on: host.fileSystem, entropy: entropy, now: SystemClock.wall())
     }
 
-    /// Any text of sensible length: Kafka takes them too, and older clusters have them.
+    /// Accepts any non-empty string of up to 100 bytes without whitespace. Kafka also accepts IDs that are not UUIDs,
+    /// and older clusters use them.
     private static func isClusterID(_ text: String) -> Bool {
         !text.isEmpty && text.utf8.count <= 100 && text.allSatisfy { !$0.isWhitespace }
     }
 
-    /// How a quorum comes by its first voters, if they are in its log.
+    /// The flags that specify the initial voters of a dynamic quorum (KIP-853).
     static let quorumFlags = ["standalone", "initial-controllers", "no-initial-controllers"]
 
     private static func initialControllers(
@@ -159,7 +161,7 @@ enum Storage: Tool {
         }
     }
 
-    /// `0@host:port:dirid,1@…`
+    /// Parses the value of `--initial-controllers`, such as `0@host:port:dirid,1@…`.
     static func controllers(
         _ text: String
     ) throws(ToolFailure) -> [StorageFormat.InitialController] {

@@ -3,8 +3,8 @@ internal import Cryptography
 internal import InternalRecords
 internal import Model
 
-/// `--add-scram`: users that are there from the first start on, `SCRAM-SHA-256=[name=ann,password=secret]` (KIP-900).
-/// Nodes that log in at each other need theirs before there is a cluster that could make one.
+/// A SCRAM credential from `--add-scram`, such as `SCRAM-SHA-256=[name=ann,password=secret]`, which is stored at format
+/// time (KIP-900). Nodes that authenticate to each other with SCRAM need credentials before the cluster is running.
 struct StorageCredentials {
     let record: UserScramCredentialRecord
 
@@ -12,7 +12,7 @@ struct StorageCredentials {
         "SCRAM-SHA-256=[name=ann,iterations=4096,password=…], or instead of the password "
         + "salt=\"…\",saltedpassword=\"…\" in base64"
 
-    /// - Parameter newSalt: for a password that comes without one.
+    /// - Parameter newSalt: Generates a salt for a password that is given without one.
     init(_ text: String, newSalt: () -> SharedBytes) throws(ToolFailure) {
         let parts = text.split(separator: "=", maxSplits: 1)
         guard parts.count == 2, let mechanism = ScramMechanism(name: String(parts[0])),
@@ -25,7 +25,7 @@ struct StorageCredentials {
         record = try Self.record(of: name, mechanism, fields, newSalt)
     }
 
-    /// `name=ann,password=secret`: values may stand between quotes.
+    /// Parses fields such as `name=ann,password=secret`. Values may be quoted.
     private static func fields(_ text: Substring) throws(ToolFailure) -> [String: String] {
         let known = ["name", "password", "iterations", "salt", "saltedpassword"]
         var fields: [String: String] = [:]
@@ -79,7 +79,7 @@ struct StorageCredentials {
         }
     }
 
-    /// The password as it was hashed elsewhere; nil for one in clear text.
+    /// Returns the decoded `saltedpassword` field, or nil if the credential has a plaintext password.
     private static func saltedPassword(
         _ fields: [String: String]
     ) throws(ToolFailure) -> SharedBytes? {

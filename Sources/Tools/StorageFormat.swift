@@ -7,11 +7,12 @@ internal import Ports
 internal import Records
 internal import Wire
 
-/// Formatting: what a node's empty directories get before its first start (raft.md §7).
+/// The plan of `storage format`, which initializes a node's empty directories before its first start (Kafka's
+/// `Formatter`).
 ///
-/// Everything is checked before anything is written, so a refusal leaves the disk as it was.
+/// All directories are validated before any is written, so a validation failure leaves the disk unchanged.
 struct StorageFormat: Sendable {
-    /// The voters that a cluster begins with, if it keeps them in its log (KIP-853).
+    /// An initial voter of a dynamic quorum, which stores its voter set in the metadata log (KIP-853).
     struct InitialController: Hashable, Sendable {
         let id: BrokerID
         let host: String
@@ -21,20 +22,20 @@ struct StorageFormat: Sendable {
 
     let clusterID: String
     let nodeID: BrokerID
-    /// Without duplicates.
+    /// The directories to format, without duplicates.
     let directories: [String]
     let metadataDirectory: String
-    /// Name of the listener of controllers.
+    /// The name of the controller listener.
     let controllerListener: String
-    /// Empty: the voters stand in the configuration, or are learned.
+    /// The initial voters. Empty if the voters are configured statically or discovered from an existing quorum.
     let initialControllers: [InitialController]
-    /// What the cluster's log begins with.
+    /// The initial feature levels, which become the first records of the metadata log.
     let levels: [(name: String, level: Int16)]
-    /// Users that can log in at once.
+    /// The SCRAM credentials that are available from the first start.
     var credentials: [UserScramCredentialRecord] = []
     let ignoresFormatted: Bool
 
-    /// What each directory is for, in Kafka's words.
+    /// The role of a directory. The raw values match Kafka's output.
     enum Purpose: String {
         case data = "data directory"
         case metadata = "metadata directory"
@@ -48,9 +49,9 @@ struct StorageFormat: Sendable {
         return initialControllers.contains { $0.id == nodeID } ? .dynamicVoter : .dynamicMetadata
     }
 
-    // MARK: Doing it
+    // MARK: Formatting
 
-    /// Formats what is not formatted yet; answers with the lines to print.
+    /// Formats the directories that are not formatted yet, and returns the lines to print.
     func run(
         on fileSystem: any FileSystem, entropy: any Entropy, now: Timestamp
     ) throws(ToolFailure) -> [String] {
@@ -100,7 +101,7 @@ struct StorageFormat: Sendable {
         }
     }
 
-    /// `meta.properties` comes last: a directory that has it is whole.
+    /// Formats one directory. `meta.properties` is written last, so its presence shows that formatting completed.
     private func format(
         _ directory: String, _ purpose: Purpose, on fileSystem: any FileSystem,
         entropy: any Entropy, now: Timestamp
@@ -124,14 +125,15 @@ struct StorageFormat: Sendable {
         try properties.write(in: directory, on: fileSystem, now: now)
     }
 
-    // MARK: Bytes
+    // MARK: Bootstrap snapshots
 
     private var metadataVersion: Int16 {
         levels.first { $0.name == FeatureName.metadataVersion }?.level
             ?? MetadataVersion.newest.level
     }
 
-    /// Levels as they stand in the log: `metadata.version` first, those at 0 left out.
+    /// The feature levels to write as records, with `metadata.version` first. `kraft.version` and features at level 0
+    /// are omitted.
     private var bootstrapLevels: [(name: String, level: Int16)] {
         levels.filter { $0.name != FeatureName.kraftVersion && $0.level > 0 }
     }
@@ -145,7 +147,7 @@ struct StorageFormat: Sendable {
             + "metadataVersionLevel=\(metadataVersion), source='format command')"
     }
 
-    /// `bootstrap.checkpoint`: a snapshot's form with the first records of the cluster.
+    /// Returns the content of `bootstrap.checkpoint`: the cluster's first metadata records in snapshot format.
     func bootstrap(now: Timestamp) throws -> SharedBytes {
         var writer = ByteWriter(capacity: 1024)
         let header = try Self.body(SnapshotHeaderRecord())
@@ -167,7 +169,7 @@ struct StorageFormat: Sendable {
         return writer.finish()
     }
 
-    /// The first snapshot of a cluster that keeps its voters in the log.
+    /// Returns the initial snapshot of a dynamic quorum, which holds `kraft.version` and the voter set.
     func voters(now: Timestamp) throws -> SharedBytes {
         var header = SnapshotHeaderRecord()
         header.lastContainedLogTimestamp = now.rawValue

@@ -1,8 +1,8 @@
 internal import Client
 internal import Model
 
-/// Sets and clears what slows the copying of replicas down (KIP-73): rates of brokers, and for each topic the replicas
-/// that they hold for.
+/// The replication throttles of a reassignment (KIP-73). This type sets and clears the brokers' rate limits and each
+/// topic's lists of throttled replicas.
 struct Throttling {
     static let leaderRate = "leader.replication.throttled.rate"
     static let followerRate = "follower.replication.throttled.rate"
@@ -46,7 +46,8 @@ struct Throttling {
         }
     }
 
-    /// Takes all limits away: who sent records to the replicas of the plan is not known any more.
+    /// Clears the throttles of the plan's topics and of all brokers, because the source brokers of a finished
+    /// reassignment are no longer known.
     func end(_ plan: ReassignmentPlan) async throws(ToolFailure) {
         let running = try await reporting { () async throws(ClientError) in
             try await admin.describeCluster().nodes.map(\.id)
@@ -69,7 +70,7 @@ struct Throttling {
         }
     }
 
-    /// What is gone since the plan was made has no limits.
+    /// Deletes throttle configs. Ignores a topic or broker that no longer exists.
     private func clear(
         _ resource: ConfigResource, _ keys: [String]
     ) async throws(ToolFailure) {
@@ -88,17 +89,18 @@ struct Throttling {
         }
     }
 
-    // MARK: What is slowed down
+    // MARK: Throttled replicas
 
     struct Move: Equatable {
         let partition: TopicPartition
-        /// Who has the records now.
+        /// The brokers that currently hold the partition's data.
         let sources: [BrokerID]
-        /// Who gets them.
+        /// The brokers that receive a new replica.
         let targets: [BrokerID]
     }
 
-    /// Those of the plan and those under way already: both share a topic's lists.
+    /// Returns the moves of the plan and of ongoing reassignments, because both share a topic's throttled replica
+    /// lists.
     static func moves(
         _ plan: ReassignmentPlan, _ before: [TopicPartition: [BrokerID]],
         _ ongoing: [TopicPartition: OngoingReassignment]
@@ -118,7 +120,7 @@ struct Throttling {
         }
     }
 
-    /// Of each topic, `partition:broker` lists of those who send and those who get.
+    /// Returns each topic's throttled leader and follower replicas, as `partition:broker` lists.
     static func replicas(
         _ moves: [Move]
     ) -> [(topic: Identifier, (leaders: String, followers: String))] {

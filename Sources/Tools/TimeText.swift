@@ -1,8 +1,8 @@
 internal import Model
 
-/// Wall-clock times as Kafka's performance tools print them, in UTC.
+/// Formatting and parsing of UTC timestamps, in the formats of Kafka's tools.
 enum TimeText {
-    /// `2026-11-21 10:15:30:123`
+    /// Formats a time such as `2026-11-21 10:15:30:123`.
     static func render(_ time: Timestamp) -> String {
         let milliseconds = time.rawValue
         let days = Self.floorDivide(milliseconds, 86_400_000)
@@ -16,14 +16,14 @@ enum TimeText {
             + ":\(padding)\(fraction)"
     }
 
-    /// `2026-11-21T10:15`
+    /// Formats a time to the minute, such as `2026-11-21T10:15`.
     static func minute(_ time: Timestamp) -> String {
         let words = render(time).split(separator: " ")
         return "\(words[0])T\(words[1].prefix(5))"
     }
 
-    /// `YYYY-MM-DDThh:mm:ss`, with `.sss` or without, and `Z` or an offset such as `+01:00` or `+0100`; without
-    /// one it is UTC. Nil for anything else.
+    /// Parses `YYYY-MM-DDThh:mm:ss` with an optional `.sss` and an optional zone (`Z`, `+01:00` or `+0100`). The
+    /// default zone is UTC. Returns nil for invalid input.
     static func parse(_ text: String) -> Timestamp? {
         guard let split = text.firstIndex(of: "T") else { return nil }
         let date = text[..<split].split(separator: "-", omittingEmptySubsequences: false)
@@ -56,7 +56,7 @@ enum TimeText {
         return Timestamp(days * 86_400_000 + minutes * 60_000 + numbers[5] * 1_000 + fraction)
     }
 
-    /// Minutes of `hh` or `hhmm`.
+    /// Converts a zone offset of the form `hh` or `hhmm` to minutes.
     private static func zone(_ digits: String) -> Int64? {
         guard digits.count == 2 || digits.count == 4, let number = Int64(digits), number >= 0 else {
             return nil
@@ -64,7 +64,7 @@ enum TimeText {
         return digits.count == 2 ? number * 60 : number / 100 * 60 + number % 100
     }
 
-    /// The inverse of `civil`.
+    /// Returns the days since 1970-01-01 for a date. This is the inverse of `civil`.
     static func days(year: Int64, month: Int64, day: Int64) -> Int64 {
         let year = month <= 2 ? year - 1 : year
         let era = floorDivide(year, 400)
@@ -79,8 +79,8 @@ enum TimeText {
         a >= 0 ? a / b : (a - b + 1) / b
     }
 
-    /// Year, month and day of a number of days since 1970, in the Gregorian calendar. Years begin in March
-    /// here, so that the day that leap years add is the last.
+    /// Converts days since 1970-01-01 to a Gregorian date. The calculation starts each year in March, so that the leap
+    /// day is the last day of the year.
     static func civil(_ days: Int64) -> (year: Int64, month: Int64, day: Int64) {
         let shifted = days + 719_468
         let era = floorDivide(shifted, 146_097)

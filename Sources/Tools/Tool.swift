@@ -1,27 +1,27 @@
-/// One command-line tool: flags in, Kafka's own output out.
+/// A command-line tool. It declares its flags and prints its results in the format of Kafka's equivalent tool.
 protocol Tool: Sendable {
     /// Kafka's script name without `kafka-` and `.sh`.
     static var name: String { get }
-    /// Other names under which it is called.
+    /// Alternative names of the tool.
     static var aliases: [String] { get }
-    /// One line for `martlet help`.
+    /// The one-line description in `martlet help`.
     static var summary: String { get }
-    /// Shown in the usage between the name and the flags: subcommands.
+    /// The subcommands or positional arguments, which the usage line shows after the tool's name.
     static var synopsis: String { get }
-    /// Names of Kafka's scripts that do the same.
+    /// The names of the equivalent Kafka scripts.
     static var scripts: [String] { get }
     static var flags: [Flag] { get }
-    /// How many words that are no flags it takes.
+    /// The maximum number of positional arguments.
     static var positionalsMax: Int { get }
-    /// Of a flag for one value that is given again, the last counts: so with those of Kafka's tools that name
-    /// their arguments in its newer way. The others refuse it.
+    /// If true, the last value wins when a single-valued flag is repeated, as in Kafka's tools that use its newer
+    /// argument parser. If false, the repetition is a usage error.
     static var lastValueCounts: Bool { get }
-    /// Kafka's older tools exit 1 after help, those with subcommands 0.
+    /// The exit code after `--help`. Kafka's older tools exit with 1, and those with subcommands exit with 0.
     static var helpCode: Int32 { get }
-    /// Whether Ctrl-C and SIGTERM reach the tool as an `Interruption`.
+    /// True if the tool handles Ctrl-C and SIGTERM through `Interruption`.
     static var heedsInterruption: Bool { get }
 
-    /// Does the work and answers with the exit code.
+    /// Runs the tool and returns its exit code.
     static func run(_ arguments: Arguments, on host: ToolHost) async throws(ToolFailure) -> Int32
 }
 
@@ -65,7 +65,7 @@ extension Tool {
         }
     }
 
-    /// What `--help` prints.
+    /// Returns the text of `--help`.
     static func help() -> String {
         var lines = [
             summary, "", "usage: martlet \(name)\(synopsis.isEmpty ? "" : " " + synopsis)",

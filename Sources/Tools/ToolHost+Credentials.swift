@@ -6,7 +6,7 @@ internal import Ports
 internal import SASL
 
 extension ToolHost {
-    /// `security.protocol`.
+    /// Parses `security.protocol`. The default is `PLAINTEXT`.
     func securityProtocol(_ properties: Properties) throws(ToolFailure) -> SecurityProtocol {
         let name = properties["security.protocol"] ?? SecurityProtocol.plaintext.name
         guard let found = SecurityProtocol.allCases.first(where: { $0.name == name.uppercased() })
@@ -17,14 +17,14 @@ extension ToolHost {
         return found
     }
 
-    /// What `ssl.*` say; nil where streams are plaintext.
+    /// Returns the TLS settings from the `ssl.*` properties, or nil if the security protocol does not use TLS.
     func encryption(
         _ security: SecurityProtocol, _ properties: Properties
     ) throws(ToolFailure) -> TLSSettings? {
         guard security.isEncrypted else { return nil }
         do {
             let settings = try TLSSettings { properties[$0] }
-            // Tried here, for a client would try again and again.
+            // Validate the TLS settings now, because the client would keep retrying with invalid ones.
             let context = try LinuxTransport().makeTLSContext(settings)
             for warning in TLSSettings.warnings(reading: { properties[$0] }) + context.warnings {
                 output.error("Warning: \(warning)")
@@ -35,7 +35,8 @@ extension ToolHost {
         }
     }
 
-    /// What `sasl.mechanism` and `sasl.jaas.config` say; nil where servers do not ask who comes.
+    /// Returns the SASL credentials from `sasl.mechanism` and `sasl.jaas.config`, or nil if the security protocol does
+    /// not use SASL.
     func credentials(
         _ security: SecurityProtocol, _ properties: Properties
     ) throws(ToolFailure) -> ClientCredentials? {
@@ -68,7 +69,8 @@ extension ToolHost {
         return mechanism
     }
 
-    /// The token of OAUTHBEARER that somebody has put into a file.
+    /// Reads the OAUTHBEARER token from the `file:///` URL in `sasl.oauthbearer.token.endpoint.url`. Returns nil if the
+    /// property is unset.
     private func token(_ properties: Properties) throws(ClientCredentials.Lack) -> String? {
         let name = "sasl.oauthbearer.token.endpoint.url"
         guard let url = properties[name], !url.isEmpty else { return nil }

@@ -6,7 +6,7 @@ internal import Networking
 internal import Platform
 internal import Ports
 
-/// What the door gives the tools.
+/// The environment that the executable provides to a tool: output streams, file system and client runtime.
 public struct ToolHost: Sendable {
     public let output: ToolOutput
     let fileSystem: LinuxFileSystem
@@ -23,7 +23,7 @@ public struct ToolHost: Sendable {
         makeRuntime = runtime
     }
 
-    /// This machine: its files, its network, one loop of its own per client.
+    /// Returns a host that uses the local file system and network, with one event loop per client.
     public static func linux() -> ToolHost {
         ToolHost(
             output: .standard(), fileSystem: LinuxFileSystem(),
@@ -41,20 +41,21 @@ public struct ToolHost: Sendable {
         }
     }
 
-    /// The whole of a file as text.
+    /// Reads a whole file as text.
     func text(ofFile path: String) throws(ToolFailure) -> String {
         do { return try fileSystem.text(of: path) } catch {
             throw .failed("\(path): \(error.reason)")
         }
     }
 
-    /// A file of Java properties.
+    /// Reads and parses a Java properties file.
     func properties(ofFile path: String) throws(ToolFailure) -> Properties {
         let text = try text(ofFile: path)
         do { return try Properties(parsing: text) } catch { throw .failed("\(path): \(error)") }
     }
 
-    /// A node's file, with the values of its variables.
+    /// Reads a node's properties file, resolves its config provider variables, and applies the JAAS file of
+    /// `KAFKA_OPTS`.
     func nodeProperties(ofFile path: String) throws(ToolFailure) -> Properties {
         let properties = try properties(ofFile: path)
         do { return try JavaOptions.fill(try PropertyVariables.fill(properties)) } catch {
@@ -62,14 +63,14 @@ public struct ToolHost: Sendable {
         }
     }
 
-    /// Makes a directory, and those above it, if need be.
+    /// Creates a directory and its parents if they do not exist.
     func makeDirectory(_ path: String) throws(ToolFailure) {
         do { try fileSystem.createDirectory(path, withParents: true) } catch {
             throw .failed("\(path) cannot be made: \(error.reason)")
         }
     }
 
-    /// Writes a file, whole and durable, and the directory it is in if need be.
+    /// Replaces a file's content and fsyncs it. Creates `directory` if it does not exist.
     func write(
         _ text: String, to path: String, in directory: String
     ) throws(ToolFailure) {
@@ -86,10 +87,10 @@ public struct ToolHost: Sendable {
 
     // MARK: Clients
 
-    /// How long a tool tries to reach the first server.
+    /// The timeout for the initial connection to a bootstrap server.
     static let reachLimit = Duration.seconds(10)
 
-    /// The client properties that the flags of a tool give.
+    /// Builds the client configuration from a tool's connection flags and client properties.
     func clientConfiguration(
         _ arguments: Arguments, servers flag: String = "bootstrap-server",
         named clientID: String? = nil
@@ -113,7 +114,7 @@ public struct ToolHost: Sendable {
         return configuration
     }
 
-    /// Properties of the file and of single `--command-property` flags, the latter last.
+    /// Returns the properties of `--command-config`, overridden by the `--command-property` flags.
     func clientProperties(_ arguments: Arguments) throws(ToolFailure) -> Properties {
         var properties = Properties()
         do {
@@ -132,7 +133,7 @@ public struct ToolHost: Sendable {
         return properties
     }
 
-    /// An admin client whose cluster answers.
+    /// Returns an admin client that is connected to the cluster.
     func admin(
         _ arguments: Arguments, servers flag: String = "bootstrap-server",
         limit: Duration? = nil
@@ -144,8 +145,8 @@ public struct ToolHost: Sendable {
 }
 
 extension Admin {
-    /// Sees to it that a topic is there, where brokers make topics on demand; elsewhere nobody waits for it.
-    /// Answers with its partitions.
+    /// Returns the topic's partitions, and triggers auto-creation if the brokers allow it. Otherwise a missing topic
+    /// fails immediately.
     @discardableResult
     func need(_ topic: Identifier) async throws(ToolFailure) -> [TopicPartition] {
         do { return try await demandTopic(topic) } catch {
@@ -159,8 +160,7 @@ extension Admin {
 }
 
 extension ClientConfiguration {
-    /// Takes over the properties that a client of this version knows; refuses those that would promise
-    /// protection it does not have.
+    /// Applies the supported common client properties and ignores all others.
     mutating func apply(_ properties: Properties) throws(ToolFailure) {
         for key in properties.keys {
             guard let value = properties[key] else { continue }

@@ -1,6 +1,7 @@
 internal import Platform
 
-/// All tools by name: Kafka's, as `martlet topics …` or, by a link of that name, `kafka-topics.sh …`.
+/// The registry and dispatcher of all tools. A tool runs as `martlet topics …`, or as `kafka-topics.sh …` through a
+/// link with that name.
 public enum Tools {
     /// The tools, grouped by task in the order of `martlet help`. To add a tool, add it to one section.
     static let sections: [(title: String, tools: [any Tool.Type])] = [
@@ -49,17 +50,17 @@ public enum Tools {
 
     static let all: [any Tool.Type] = sections.flatMap { $0.tools }
 
-    /// What every tool takes.
+    /// The flags that every tool accepts.
     static let commonFlags = [
         Flag("help", "Print this text.", letter: "h"), Flag("version", "Print the version."),
     ]
 
-    /// The version of Kafka that is spoken, and ours.
+    /// The Apache Kafka version that Martlet is compatible with. `version` is Martlet's own version.
     public static let kafkaVersion = "4.3.1"
     public static let version = "0.1.0"
 
-    /// The words after `server-start`, if a node is to run in this process. That is the door's business:
-    /// it must start on the main thread, before there is any other.
+    /// Returns the arguments after `server-start` if a node must run in this process, and nil otherwise. The executable
+    /// starts the node itself, because it must start on the main thread before other threads exist.
     public static func serverWords(_ arguments: [String]) -> [String]? {
         guard let (name, words) = toolName(arguments), name == ServerStart.name,
             ServerStart.isForeground(words)
@@ -67,15 +68,15 @@ public enum Tools {
         return words
     }
 
-    /// Called first, from the main thread before there is any other: signals that tools want to hear of are
-    /// kept from all threads.
+    /// Sets up signal handling. Call this method first, on the main thread before other threads exist, so that the
+    /// signals that the tool handles are blocked in every thread.
     public static func prepare(_ arguments: [String]) {
         Signals.ignoreBrokenPipes()
         guard let name = toolName(arguments)?.name else { return }
         if tool(named: name)?.heedsInterruption == true { Interruption.watch() }
     }
 
-    /// Runs the tool that `arguments`, the program's own name first, ask for. Answers with the exit code.
+    /// Runs the tool that `arguments` selects and returns its exit code. The first argument is the program name.
     public static func run(_ arguments: [String], on host: ToolHost) async -> Int32 {
         defer { host.output.flush() }
         guard let (name, words) = toolName(arguments) else {
@@ -139,8 +140,8 @@ public enum Tools {
         all.first { $0.name == name || $0.aliases.contains(name) }
     }
 
-    /// The tool that is called and the words for it: by the program's own name, if that is a tool's, else
-    /// by the first word.
+    /// Returns the tool's name and its arguments. The program name selects the tool if it is a Kafka script name.
+    /// Otherwise the first argument does.
     static func toolName(_ arguments: [String]) -> (name: String, words: [String])? {
         guard let program = arguments.first else { return nil }
         var base = program.split(separator: "/").last.map(String.init) ?? program
@@ -194,7 +195,7 @@ public enum Tools {
         return lines.joined(separator: "\n")
     }
 
-    /// Every name of Kafka's scripts that has an answer here, if only how to do without.
+    /// All recognized Kafka script names, including those that only print how to run Kafka's own program.
     static var scripts: [String] {
         all.flatMap { $0.scripts } + JavaProgram.all.map(\.script) + ["kafka-run-class.sh"]
     }

@@ -1,9 +1,9 @@
 internal import Client
 internal import Model
 
-/// The parts of `kafka-topics` that change something.
+/// The `--create`, `--alter` and `--delete` actions of `kafka-topics`.
 enum TopicChange {
-    /// The topic that the flags ask for.
+    /// Builds the topic specification from the flags.
     static func topic(_ arguments: Arguments) throws(ToolFailure) -> NewTopic {
         var topic = NewTopic(name: try arguments.requiredIdentifier("topic"))
         topic.partitionCount = try partitionCount(arguments)
@@ -55,7 +55,7 @@ enum TopicChange {
             String(text[text.index(after: mark)...]))
     }
 
-    /// `0:1,1:2`: partitions are separated by commas, brokers by colons.
+    /// Parses `--replica-assignment`, such as `0:1,1:2`. Commas separate partitions, and colons separate brokers.
     static func assignment(_ text: String) throws(ToolFailure) -> [[BrokerID]] {
         var partitions: [[BrokerID]] = []
         for part in text.split(separator: ",", omittingEmptySubsequences: false) {
@@ -79,7 +79,7 @@ enum TopicChange {
         return partitions
     }
 
-    /// The topics that are to be changed; a failure if there are none.
+    /// Returns the topics to alter or delete. Throws if none matches, unless `--if-exists` is given.
     private static func chosen(
         _ arguments: Arguments, _ admin: Admin
     ) async throws(ToolFailure) -> [TopicDescription] {
@@ -110,7 +110,7 @@ enum TopicChange {
         var placed: [[BrokerID]]?
         if let text = arguments.value("replica-assignment") { placed = try assignment(text) }
         for topic in try await chosen(arguments, admin) {
-            // The assignment names all partitions; those that exist keep theirs.
+            // The assignment lists all partitions, but existing partitions keep their replicas.
             let new = placed.map { Array($0.dropFirst(topic.partitions.count)) }
             try await reporting { () async throws(ClientError) in
                 try await admin.createPartitions(

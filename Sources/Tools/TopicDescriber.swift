@@ -1,12 +1,12 @@
 internal import Client
 internal import Model
 
-/// `kafka-topics --describe`.
+/// The `--describe` action of `kafka-topics`.
 struct TopicDescriber {
     private let arguments: Arguments
     private let partitionsPerAnswer: Int32
 
-    /// Flags that leave only some partitions; topic lines are then left out.
+    /// The flags that filter partitions. With any of them, the topic summary lines are omitted.
     private static let partitionFilters = [
         "under-replicated-partitions", "unavailable-partitions", "under-min-isr-partitions",
         "at-min-isr-partitions",
@@ -76,10 +76,10 @@ struct TopicDescriber {
         if arguments.isJSON { host.output.json(["topics": topics]) }
     }
 
-    /// Topics are also shown while there is no controller, who alone knows what moves.
+    /// The timeout for listing reassignments. It is short so that topics can be described without an active controller.
     private static let controllerLimit = Duration.seconds(3)
 
-    /// Those under way, as far as this user may know.
+    /// Returns the ongoing reassignments. The result is empty if the request fails or the user is not authorized.
     private func reassignments(
         _ admin: Admin, _ output: ToolOutput
     ) async -> [TopicPartition: OngoingReassignment] {
@@ -118,7 +118,7 @@ struct TopicDescriber {
         return described.first?.entries ?? []
     }
 
-    // MARK: Lines
+    // MARK: Output
 
     private var showsTopics: Bool { !Self.partitionFilters.contains(where: arguments.has) }
 
@@ -195,11 +195,11 @@ struct TopicDescriber {
         return true
     }
 
-    /// How many replicas it has beside those that are being added.
+    /// Returns the replication factor, excluding the replicas that a reassignment is adding.
     private static func factor(
         _ partition: PartitionDescription, _ move: OngoingReassignment?
     ) -> Int {
-        // The move may have ended between the two questions.
+        // The reassignment may have completed between the two requests.
         guard let move, (move.adding + move.removing).contains(where: partition.replicas.contains)
         else { return partition.replicas.count }
         return move.replicas.count - move.adding.count

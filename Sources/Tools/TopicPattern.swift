@@ -1,5 +1,5 @@
-/// Topics by regular expression, as Kafka's tools take them: a comma separates alternatives, and the whole
-/// name must match.
+/// A topic name regular expression in the syntax of Kafka's tools. Commas separate alternatives, and the whole name
+/// must match.
 struct TopicPattern {
     private let regex: Regex<AnyRegexOutput>
     private let text: String
@@ -11,7 +11,7 @@ struct TopicPattern {
         }
     }
 
-    /// The expression that is meant.
+    /// Converts commas to `|`, and removes whitespace and quotes.
     static func cleaned(_ text: String) -> String {
         text.split(separator: ",").map {
             $0.filter { !$0.isWhitespace && $0 != "\"" && $0 != "'" }
@@ -24,7 +24,7 @@ struct TopicPattern {
     }
 }
 
-/// Topics that the cluster keeps for itself.
+/// The names of Kafka's internal topics.
 enum InternalTopics {
     static let names: Set<String> = [
         "__consumer_offsets", "__transaction_state", "__share_group_state",

@@ -1,7 +1,7 @@
 internal import Client
 internal import Model
 
-/// `kafka-topics`: makes, lists, describes, alters and removes topics.
+/// The `kafka-topics` tool, which creates, lists, describes, alters and deletes topics (Kafka's `TopicCommand`).
 enum Topics: Tool {
     static let name = "topics"
     static let summary = "Create, list, describe, alter or delete topics."
@@ -46,7 +46,7 @@ enum Topics: Tool {
     ) async throws(ToolFailure) -> Int32 {
         let action = try arguments.only(of: ["create", "delete", "alter", "describe", "list"])
         try check(arguments, for: action)
-        // What cannot be is told before anybody is asked.
+        // Validate the arguments before connecting to the cluster.
         if action == "create" || action == "alter" { _ = try TopicChange.topic(arguments) }
         if action != "create", let text = arguments.value("topic") { _ = try TopicPattern(text) }
         let admin = try await host.admin(arguments)
@@ -61,7 +61,7 @@ enum Topics: Tool {
         } catch {
             await admin.close()
             guard case .failed(let reason) = error else { throw error }
-            // Scripts look for it where Kafka's tool says it.
+            // Kafka's tool prints this error to stdout, and scripts expect it there.
             host.output.failure(
                 "Error while executing topic command : \(reason)", isJSON: arguments.isJSON)
             throw .exit(ExitCode.failure)
@@ -112,7 +112,7 @@ enum Topics: Tool {
         ["name": topic.name, "topicId": topic.id, "isInternal": topic.isInternal]
     }
 
-    /// The topics that the flags select, ascending.
+    /// Returns the topics that the flags select, sorted by name.
     static func matching(
         _ arguments: Arguments, _ admin: Admin
     ) async throws(ToolFailure) -> [TopicDescription] {

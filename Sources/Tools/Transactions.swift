@@ -1,7 +1,8 @@
 internal import Client
 internal import Model
 
-/// `kafka-transactions`: transactional ids, the producers of partitions, and transactions that nobody ends (KIP-664).
+/// The `kafka-transactions` tool, which describes transactions and active producers, and finds and aborts hanging
+/// transactions (KIP-664).
 enum Transactions: Tool {
     static let name = "transactions"
     static let summary = "List, describe or abort transactions; find hanging ones."
@@ -74,7 +75,7 @@ enum Transactions: Tool {
         return ExitCode.success
     }
 
-    /// What cannot be is told before anybody is asked.
+    /// Validates the arguments before the tool connects to the cluster.
     private static func check(_ arguments: Arguments, _ action: String) throws(ToolFailure) {
         switch action {
         case "list": _ = try arguments.number("duration-filter", in: 0...Int64.max)
@@ -201,13 +202,13 @@ enum Transactions: Tool {
         try await reporting { () async throws(ClientError) in
             try await admin.abortTransaction(
                 in: partition, producer: producer.id, epoch: producer.epoch,
-                // Before the first marker there is none: any coordinator's will do.
+                // The coordinator epoch is negative until the first transaction marker, and any epoch is then accepted.
                 coordinatorEpoch: max(producer.coordinatorEpoch, 0))
         }
     }
 }
 
-/// Which transaction of a partition is to be aborted.
+/// The transaction to abort in a partition, identified by its start offset or by its producer.
 private enum Abortion {
     case from(Offset)
     case of(ProducerID, epoch: Int16, coordinatorEpoch: Int32)

@@ -1,15 +1,16 @@
 internal import InternalRecords
 public import Model
 
-/// What is known of a transactional id: its producer, and the transaction that this has under way or ended last.
+/// The state of a transactional ID: its producer and its current or most recent transaction. Kafka's equivalent is
+/// `TransactionMetadata`.
 ///
 ///     empty ──► ongoing ──► prepareCommit ──► completeCommit ──► ongoing …
 ///                      └──► prepareAbort ───► completeAbort ───► ongoing …
 ///
-/// From `prepare…` on the end is decided: the markers that say so go to every partition, through any change of
-/// coordinators, and when all are written the transaction is complete.
+/// In a `prepare…` state the outcome is final. The coordinator, or its successor after a failover, writes a marker to
+/// every partition of the transaction. The transaction is complete once all markers are written.
 public struct Transaction: Equatable, Sendable {
-    /// As numbered in the log.
+    /// The transaction state. Raw values are those stored in `__transaction_state`.
     public enum State: Int8, Sendable, CaseIterable {
         case empty = 0
         case ongoing = 1
@@ -17,17 +18,17 @@ public struct Transaction: Equatable, Sendable {
         case prepareAbort = 3
         case completeCommit = 4
         case completeAbort = 5
-        /// Stored by nobody; a state filter may name it.
+        /// Never stored. It exists because a state filter in a request may name it.
         case dead = 6
-        /// A predecessor is being fenced: never stored, as here that is one step with the abort.
+        /// Never stored, because this coordinator fences the old producer and aborts its transaction in one step.
         case prepareEpochFence = 7
 
-        /// Those that a coordinator stores.
+        /// The states that a coordinator writes to the log.
         public static let stored: [State] = [
             .empty, .ongoing, .prepareCommit, .prepareAbort, .completeCommit, .completeAbort,
         ]
 
-        /// As tools show it.
+        /// Kafka's name of the state, as admin tools display it.
         public var name: String {
             switch self {
             case .empty: "Empty"
@@ -41,36 +42,37 @@ public struct Transaction: Equatable, Sendable {
             }
         }
 
-        /// The end is decided, but not written everywhere.
+        /// True if the outcome is decided but the transaction is not complete yet.
         var isEnding: Bool { self == .prepareCommit || self == .prepareAbort }
     }
 
-    /// The highest epoch is left for a last fencing; a producer that would get it begins with a new id.
+    /// The highest epoch that a producer receives. `Int16.max` is reserved for fencing, so a producer that would reach
+    /// it gets a new producer ID.
     static let epochMax = Int16.max - 1
 
     public var producerID: ProducerID
     public var epoch: Int16 = 0
-    /// The epoch before, if the producer itself asked for this one and may ask again (KIP-360). Not stored.
+    /// The previous epoch if the producer requested the bump itself, which lets it retry (KIP-360). Not stored.
     var lastEpoch: Int16 = -1
-    /// The producer id before this one.
+    /// The producer ID that was in use before the last epoch overflow.
     var previousProducerID = ProducerID.none
-    /// The producer id that follows when this transaction is complete.
+    /// The producer ID that takes effect when this transaction completes, if the epoch is exhausted.
     var nextProducerID = ProducerID.none
     public var timeout: Duration
     public var state = State.empty
     public var partitions: Set<TopicPartition> = []
     var updatedAt: Timestamp
-    /// When the transaction began; none before the first.
+    /// The start time of the transaction, or `.none` before the producer's first transaction.
     public var startedAt = Timestamp.none
-    /// Which protocol the producer speaks: 2 raises the epoch at each end (KIP-890).
+    /// The producer's transaction protocol version. Version 2 bumps the epoch after every transaction (KIP-890).
     var clientVersion: Int16 = 0
 
     var isEpochExhausted: Bool { epoch >= Self.epochMax }
 
-    /// Whether that is the producer id that follows this transaction: its producer knows it already, and has to wait.
+    /// Returns true if `id` is `nextProducerID`. The producer already knows it but must wait for the completion.
     func isNext(_ id: ProducerID) -> Bool { nextProducerID != .none && id == nextProducerID }
 
-    /// Nothing is under way.
+    /// True if no transaction is ongoing or completing.
     var isSettled: Bool {
         switch state {
         case .empty, .completeCommit, .completeAbort: true
@@ -78,18 +80,19 @@ public struct Transaction: Equatable, Sendable {
         }
     }
 
-    /// Whom the producer is to be from now on.
+    /// The response with the producer ID and epoch that the producer must use from now on.
     var identity: TransactionReply {
         nextProducerID == .none
             ? .producer(producerID, epoch: epoch) : .producer(nextProducerID, epoch: 0)
     }
 
-    /// Aborted by its coordinator. The epoch rises with the markers: what its producer still sends is refused.
+    /// Returns the state after a coordinator-initiated abort. The markers carry a bumped epoch, so partitions reject
+    /// further writes from the producer.
     func fenced(_ time: Timestamp) -> Transaction {
         precondition(state == .ongoing, "what has ended is not aborted")
         var after = self
         after.state = .prepareAbort
-        // Where each end raises the epoch by one, the producer would be taken for one that asks again.
+        // In version 2, bump by two. After a bump by one, the fenced producer's EndTxn would look like a retry.
         let step: Int16 = clientVersion >= 2 ? 2 : 1
         after.epoch = epoch > .max - step ? .max : epoch + step
         after.lastEpoch = -1
@@ -97,7 +100,7 @@ public struct Transaction: Equatable, Sendable {
         return after
     }
 
-    /// As it is when all markers are written.
+    /// Returns the state after all markers have been written.
     func completed(_ time: Timestamp) -> Transaction {
         precondition(state.isEnding, "only an end that is decided can be complete")
         var after = self
@@ -115,7 +118,7 @@ public struct Transaction: Equatable, Sendable {
 }
 
 extension Transaction {
-    /// Nil for a state that no coordinator stores.
+    /// Decodes a log value. Returns nil if its state is not one that coordinators store.
     init?(_ value: TransactionLogValue) {
         guard let state = State(rawValue: value.transactionStatus), State.stored.contains(state)
         else { return nil }
@@ -135,7 +138,7 @@ extension Transaction {
         }
     }
 
-    /// As it is stored. A value of version 0 has no room for what is tagged.
+    /// Encodes the state as a log value. Version 0 omits the tagged fields.
     func stored(version: Int16) -> TransactionLogValue {
         var value = TransactionLogValue()
         value.producerID = producerID.rawValue
@@ -161,7 +164,7 @@ extension Transaction {
 }
 
 extension Collection<TopicPartition> {
-    /// Topics in the order of their names, each with its partitions in order.
+    /// The partition numbers grouped by topic, sorted by topic name and partition.
     public var byTopic: [(topic: Identifier, partitions: [Int32])] {
         var found: [(topic: Identifier, partitions: [Int32])] = []
         for place in sorted() {

@@ -2,26 +2,28 @@ public import Coordination
 public import InternalRecords
 public import Model
 
-/// What the coordinator's household is to do, in this order.
+/// An action that the transaction coordinator's state machine asks its driver to perform. Effects are performed in
+/// order.
 public enum TransactionEffect: Equatable, Sendable {
-    /// Answer a request, once all that is known of its id is committed.
+    /// Sends a response once all earlier writes for the transactional ID are committed.
     case reply(Ticket, TransactionReply)
-    /// Append the changes' records, tell the shard by `appended` in the same turn, and answer once they are committed.
-    /// Of a decision among them `committed` is told then, however long that takes.
+    /// Appends the changes' records and sends the response once they commit. The driver must call
+    /// `TransactionShard.appended` before it handles another event. If a change is a commit or abort decision, the
+    /// driver must also call `committed` when it commits, however long that takes.
     case write([TransactionChange], answer: TransactionAnswer?)
-    /// Have a transaction's markers written, and tell `marked` of each partition that has one.
+    /// Writes a transaction's markers. The driver reports each completed partition to `TransactionShard.marked`.
     case mark(MarkerOrder)
 }
 
-/// What becomes of a transactional id.
+/// A change to the state of a transactional ID.
 public struct TransactionChange: Equatable, Sendable {
     public let id: Identifier
-    /// Nil if it is forgotten.
+    /// The new state, or nil if the transactional ID is deleted.
     public let after: Transaction?
     /// The version in which the value is stored.
     public let recordVersion: Int16
 
-    /// Whether a transaction's end is decided with it.
+    /// True if the change decides the transaction's outcome (PrepareCommit or PrepareAbort).
     public var isDecision: Bool { after?.state.isEnding == true }
 
     public var record: TransactionRecord {
@@ -29,32 +31,32 @@ public struct TransactionChange: Equatable, Sendable {
     }
 }
 
-/// An answer that waits for a write.
+/// A response that is sent once a write commits, paired with the ticket of its request.
 public struct TransactionAnswer: Equatable, Sendable {
     public let ticket: Ticket
     public let reply: TransactionReply
 }
 
-/// An answer, in the mind's words.
+/// A response of the transaction coordinator, independent of the wire format.
 public enum TransactionReply: Equatable, Sendable {
-    /// The request failed; or, where there is nothing more to say, went well.
+    /// An error code. `.none` means success for requests that have no other result.
     case error(ErrorCode)
-    /// Whom the producer is to be from now on.
+    /// The producer ID and epoch that the producer must use from now on.
     case producer(ProducerID, epoch: Int16)
-    /// Ask again with a new producer id.
+    /// The driver must allocate a new producer ID and submit the request again with it.
     case needsProducerID
-    /// One code for each partition asked about, in the request's order.
+    /// One error code for each requested partition, in request order.
     case partitions([ErrorCode])
 }
 
-/// A transaction's end, on its way to the partitions that take part.
+/// An instruction to write commit or abort markers to the partitions of a transaction.
 public struct MarkerOrder: Equatable, Sendable {
     public let id: Identifier
     public let producerID: ProducerID
     public let epoch: Int16
     public let isCommit: Bool
-    /// In order; at least one.
+    /// The partitions, sorted. Never empty.
     public let partitions: [TopicPartition]
-    /// Which protocol the producer speaks: from 2 on the markers have an epoch of their own (KIP-1228).
+    /// The producer's transaction protocol version. From version 2, markers carry a bumped epoch (KIP-1228).
     public let clientVersion: Int16
 }

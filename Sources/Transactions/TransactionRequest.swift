@@ -1,6 +1,6 @@
 public import Model
 
-/// A producer that says who it is.
+/// The producer ID and epoch that a request carries.
 public struct ProducerClaim: Equatable, Sendable {
     public let id: ProducerID
     public let epoch: Int16
@@ -11,11 +11,11 @@ public struct ProducerClaim: Equatable, Sendable {
     }
 }
 
-/// InitProducerId: a producer begins with a transactional id.
+/// An InitProducerId request with a transactional ID.
 public struct InitializeRequest: Equatable, Sendable {
     public let id: Identifier
     public let timeout: Duration
-    /// Who it was, if it goes on after an error (KIP-360).
+    /// The producer's current ID and epoch, if it is recovering from an error (KIP-360).
     public let former: ProducerClaim?
 
     public init(_ id: Identifier, timeout: Duration, former: ProducerClaim? = nil) {
@@ -25,12 +25,12 @@ public struct InitializeRequest: Equatable, Sendable {
     }
 }
 
-/// AddPartitionsToTxn, AddOffsetsToTxn: records, or offsets, are about to come.
+/// An AddPartitionsToTxn or AddOffsetsToTxn request, which adds partitions to a transaction before it writes to them.
 public struct EnlistRequest: Equatable, Sendable {
     public let id: Identifier
     public let producer: ProducerClaim
     public let partitions: [TopicPartition]
-    /// Which protocol the producer speaks.
+    /// The version of the transaction protocol that the producer uses (KIP-890).
     public let clientVersion: Int16
 
     public init(
@@ -44,12 +44,12 @@ public struct EnlistRequest: Equatable, Sendable {
     }
 }
 
-/// EndTxn.
+/// An EndTxn request, which commits or aborts a transaction.
 public struct EndRequest: Equatable, Sendable {
     public let id: Identifier
     public let producer: ProducerClaim
     public let isCommit: Bool
-    /// The producer takes a new epoch with each end (KIP-890).
+    /// True if the producer's epoch is bumped at the end of every transaction (KIP-890).
     public let raisesEpoch: Bool
 
     public init(

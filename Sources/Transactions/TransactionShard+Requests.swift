@@ -1,12 +1,14 @@
 public import Coordination
 public import Model
 
-/// What producers ask for.
+/// Handling of transaction requests from producers and partition leaders.
 extension TransactionShard {
     // MARK: InitProducerId
 
-    /// A producer begins, or goes on after an error: its predecessor is fenced, and what that had under way is aborted
-    /// first. `fresh` is a producer id that nobody has, when the answer was that one is needed.
+    /// Handles InitProducerId. Fences the previous producer with this transactional ID, after aborting its ongoing
+    /// transaction if it has one.
+    ///
+    /// - Parameter fresh: An unused producer ID. The driver provides one after a `needsProducerID` reply.
     public func initialize(
         _ request: InitializeRequest, fresh: ProducerID?, _ ticket: Ticket, time: Timestamp
     ) -> [TransactionEffect] {
@@ -30,7 +32,7 @@ extension TransactionShard {
         case .prepareCommit, .prepareAbort:
             return [.reply(ticket, .error(.concurrentTransactions))]
         case .ongoing:
-            // Asked again, it gets an epoch of its own when this is over.
+            // Abort first. The producer retries and gets its new epoch once the abort is complete.
             var aborted = known.fenced(time)
             if request.former != nil { aborted.lastEpoch = known.epoch }
             return [write(request.id, aborted, ticket, .error(.concurrentTransactions))]
@@ -50,7 +52,7 @@ extension TransactionShard {
         after.timeout = request.timeout
         after.updatedAt = time
         after.startedAt = .none
-        // Asked once more, it is told what it was told before. Nobody is told the last epoch: it only fences.
+        // A retry gets the same epoch as the first attempt. `Int16.max` is never returned; it is only used to fence.
         let isRepeated =
             request.former.map { $0.epoch != known.epoch } ?? false && known.epoch < .max
         if !isRepeated {
@@ -69,7 +71,7 @@ extension TransactionShard {
 
     // MARK: AddPartitionsToTxn, AddOffsetsToTxn
 
-    /// Partitions become a part of the producer's transaction, which begins with the first.
+    /// Adds partitions to the producer's transaction. Adding the first partition starts the transaction.
     public func enlist(
         _ request: EnlistRequest, _ ticket: Ticket, time: Timestamp
     ) -> [TransactionEffect] {
@@ -93,7 +95,8 @@ extension TransactionShard {
         }
     }
 
-    /// Which partitions are a part of the producer's transaction (KIP-890): their leaders ask before they take records.
+    /// Checks which of the partitions belong to the producer's transaction. Partition leaders request this before they
+    /// accept transactional records (KIP-890).
     public func verify(_ request: EnlistRequest, _ ticket: Ticket) -> [TransactionEffect] {
         switch claimed(request.id, request.producer) {
         case .failure(let refusal): return [.reply(ticket, .error(refusal.code))]
@@ -108,8 +111,8 @@ extension TransactionShard {
         }
     }
 
-    /// Writes the state on which an answer rests once more, unchanged: if it is committed, nobody else has coordinated
-    /// `id` meanwhile. Nil for an id without a state, and while its end is on its way.
+    /// Rewrites the ID's unchanged state and sends `reply` when that write commits. The commit proves that no other
+    /// coordinator has taken over `id`. Returns nil if the ID is unknown or its transaction is completing.
     public func confirm(
         _ id: Identifier, _ ticket: Ticket, _ reply: TransactionReply
     ) -> TransactionEffect? {
@@ -119,7 +122,7 @@ extension TransactionShard {
 
     private struct Refusal: Error { let code: ErrorCode }
 
-    /// The transaction of a producer, if it is who it says.
+    /// Returns the state of a transactional ID after validating the request's producer ID and epoch.
     private func claimed(
         _ id: Identifier, _ producer: ProducerClaim
     ) -> Result<Transaction, Refusal> {
@@ -141,7 +144,7 @@ extension TransactionShard {
 
     // MARK: EndTxn
 
-    /// The producer commits or aborts. The answer leaves when that is decided; the markers follow.
+    /// Handles EndTxn. The response is sent once the decision is committed, and the markers are written afterwards.
     public func end(
         _ request: EndRequest, fresh: ProducerID?, _ ticket: Ticket, time: Timestamp
     ) -> [TransactionEffect] {
@@ -174,8 +177,8 @@ extension TransactionShard {
 }
 
 extension Transaction {
-    /// Whether a producer that says who it was may go on (KIP-360): it is the newest, or it asks again because it never
-    /// heard the answer.
+    /// Returns true if an InitProducerId with this producer ID and epoch is allowed (KIP-360). The producer must be the
+    /// current one, or be retrying a request whose response it did not receive.
     fileprivate func mayGoOn(_ former: ProducerClaim?) -> Bool {
         guard let former, !isNext(former.id) else { return true }
         if former.id == producerID { return former.epoch == epoch || isLast(former.epoch) }
@@ -185,14 +188,14 @@ extension Transaction {
 
     private func isLast(_ epoch: Int16) -> Bool { epoch >= 0 && epoch == lastEpoch }
 
-    /// Whether a producer is the newest. Nobody has the last epoch, whatever is claimed.
+    /// Returns true if the producer has the current ID and epoch. No producer can hold the epoch `Int16.max`.
     fileprivate func isHeld(by producer: ProducerClaim) -> Bool {
         producer.id == producerID && producer.epoch == epoch && epoch < .max
     }
 
     fileprivate enum Verdict {
         case refused(ErrorCode)
-        /// Asked once more, it is told what it was told before.
+        /// The request retries an EndTxn that already completed, and gets the same response.
         case done
         case ends
     }
@@ -201,7 +204,7 @@ extension Transaction {
         request.raisesEpoch ? raisingVerdict(on: request) : plainVerdict(on: request)
     }
 
-    /// The epoch stays: whether an end was asked for before shows in the state alone.
+    /// Validates an EndTxn that does not bump the epoch. Only the state shows whether the request is a retry.
     private func plainVerdict(on request: EndRequest) -> Verdict {
         guard request.producer.id == producerID else { return .refused(.invalidProducerIdMapping) }
         guard isHeld(by: request.producer) else { return .refused(.producerFenced) }
@@ -216,8 +219,8 @@ extension Transaction {
         }
     }
 
-    /// Each end raises the epoch: the one before asks again, the present one asks for the next end, and may abort what
-    /// has nothing in it (KIP-890).
+    /// Validates an EndTxn that bumps the epoch (KIP-890). The previous epoch indicates a retry. The current epoch ends
+    /// the next transaction, and may abort one that has no partitions.
     private func raisingVerdict(on request: EndRequest) -> Verdict {
         let (id, epoch) = (request.producer.id, request.producer.epoch)
         guard !isNext(id) else { return .refused(.concurrentTransactions) }
@@ -234,7 +237,7 @@ extension Transaction {
             guard isPresent else { return .refused(.producerFenced) }
             return isCommit ? .refused(.invalidTxnState) : .ends
         case .prepareCommit, .prepareAbort:
-            // It ends the next one, while the last is on its way to the partitions.
+            // The producer is ending its next transaction while the previous one's markers are still in flight.
             if isPresent { return .refused(.concurrentTransactions) }
             guard isRepeated else { return .refused(.producerFenced) }
             return .refused(

@@ -2,53 +2,54 @@ internal import Coordination
 public import InternalRecords
 public import Model
 
-/// The transactional ids of one partition of `__transaction_state`.
+/// The state machine for the transactional IDs of one `__transaction_state` partition. It covers the roles of Kafka's
+/// `TransactionCoordinator` and `TransactionStateManager`.
 ///
-/// A method for each event returns what is to be done, in order. Nothing here reads a clock or waits: `now` comes
-/// with the event, `nextDeadline` says when `timePassed` wants to be called. What is stored changes by replay alone:
-/// the household appends a write's records and tells of them by `appended`, in the same turn.
+/// Each event has a method that returns the effects to perform, in order. The shard never reads a clock or blocks. The
+/// driver passes the time with each event and calls `timePassed` at `nextDeadline`. Stored state changes only by
+/// replay: the driver appends a write's records and passes them to `appended` before it handles another event.
 public struct TransactionShard: Sendable {
-    /// Ids of one partition: keeps made-up names from filling the memory.
+    /// The maximum number of transactional IDs per shard. It stops clients from exhausting memory with arbitrary IDs.
     static let idsMax = 1_000_000
-    /// Ids that one write forgets.
+    /// The maximum number of expired transactional IDs that one write deletes.
     static let forgottenMax = 1_000
     /// Bytes of the ids that one write expires: half of the default `max.message.bytes`. One id may take 32 KB.
     static let expiredBytesMax = 512 << 10
-    /// Pause before an end that could not be written is written again.
+    /// The backoff before retrying a failed completion write, and between batches of expired IDs.
     static let retryAfter = Duration.milliseconds(100)
 
     public var settings: TransactionSettings
     public private(set) var transactions: [Identifier: Transaction] = [:]
-    /// How many there are in each state: there may be far too many to be counted now and then.
+    /// The number of transactional IDs in each state. It is updated incrementally, because a scan may be too slow.
     public private(set) var counts: [Transaction.State: Int] = [:]
-    /// Those that may take too long.
+    /// The IDs with an ongoing transaction, which are checked for timeouts.
     private var ongoing: Set<Identifier> = []
-    /// Those that nobody has used for long, as far as they are not forgotten yet; the next one last.
+    /// Expired IDs that still have to be deleted. The next to delete is last.
     private var idle: [Identifier] = []
-    /// Transactions whose end is decided, and which of their partitions have no marker yet.
+    /// The partitions that still need a marker, for each transaction whose outcome is decided.
     var unmarked: [Identifier: Set<TopicPartition>] = [:]
     private var deadlines = DeadlineQueue<Timer>()
 
-    /// What the shard wants to be called about.
+    /// A timer of the shard.
     enum Timer: Sendable {
-        /// Transactions that take too long are looked for.
+        /// The periodic check for timed-out transactions.
         case timeouts
-        /// Ids that nobody uses any more are looked for.
+        /// The periodic check for expired transactional IDs.
         case expiry
-        /// All markers are written, but that could not be stored.
+        /// The retry of a failed write of CompleteCommit or CompleteAbort.
         case completion(Identifier)
     }
 
     public init(settings: TransactionSettings) { self.settings = settings }
 
-    // MARK: What is stored
+    // MARK: Loading and replay
 
-    /// A record of the log, while the partition is loaded.
+    /// Replays a record while the partition loads.
     public mutating func load(_ record: TransactionRecord) {
         note(record.id, record.value.flatMap(Transaction.init))
     }
 
-    /// What is known of an id from now on; nil forgets it.
+    /// Sets the state of a transactional ID, or deletes it if nil, and updates `counts` and `ongoing`.
     private mutating func note(_ id: Identifier, _ transaction: Transaction?) {
         let before = transactions.removeValue(forKey: id)?.state
         transactions[id] = transaction
@@ -60,7 +61,7 @@ public struct TransactionShard: Sendable {
         if after == .ongoing { ongoing.insert(id) }
     }
 
-    /// The partition is loaded: ends that are decided go on.
+    /// Finishes loading: starts the periodic timers and resumes writing the markers of decided transactions.
     public mutating func loaded(now: Instant, time: Timestamp) -> [TransactionEffect] {
         deadlines.add(.timeouts, at: now + settings.timeoutInterval)
         deadlines.add(.expiry, at: now + settings.expiryInterval)
@@ -71,7 +72,7 @@ public struct TransactionShard: Sendable {
         return effects
     }
 
-    /// The household has appended what the shard wrote.
+    /// Applies changes whose records the driver has just appended.
     public mutating func appended(_ changes: [TransactionChange]) {
         for change in changes {
             note(change.id, change.after)
@@ -79,8 +80,8 @@ public struct TransactionShard: Sendable {
         }
     }
 
-    /// A write is committed. An end that is decided is told to the partitions now: before, another coordinator might
-    /// decide it otherwise.
+    /// Handles a committed write by sending the markers of any decided transaction. Markers must wait for the commit,
+    /// because until then a new coordinator could still decide differently.
     public mutating func committed(
         _ changes: [TransactionChange], time: Timestamp
     ) -> [TransactionEffect] {
@@ -92,7 +93,8 @@ public struct TransactionShard: Sendable {
         return effects
     }
 
-    /// A write was not appended. Whoever waits is told by the household; an end that nobody waits for is tried again.
+    /// Handles a failed append. The driver responds to any waiting request. A failed completion write has no such
+    /// request, so the shard retries it.
     public mutating func failed(_ changes: [TransactionChange], now: Instant) {
         for change in changes where unmarked[change.id]?.isEmpty == true {
             deadlines.add(.completion(change.id), at: now + Self.retryAfter)
@@ -101,7 +103,7 @@ public struct TransactionShard: Sendable {
 
     // MARK: Markers
 
-    /// Whether the end of the last transaction of `id` is decided, but not written everywhere.
+    /// Returns true if the outcome of the ID's latest transaction is decided but the transaction is not complete yet.
     public func isEnding(_ id: Identifier) -> Bool { transactions[id]?.state.isEnding == true }
 
     private mutating func mark(
@@ -109,7 +111,7 @@ public struct TransactionShard: Sendable {
     ) -> [TransactionEffect] {
         guard transaction.state.isEnding, unmarked[id] == nil else { return [] }
         unmarked[id] = transaction.partitions
-        // An abort with nothing in it.
+        // An aborted transaction without partitions needs no markers.
         guard !transaction.partitions.isEmpty else { return complete(id, time) }
         return [
             .mark(
@@ -121,7 +123,8 @@ public struct TransactionShard: Sendable {
         ]
     }
 
-    /// Some partitions have the marker of `order`, or are gone.
+    /// Records that `partitions` have the marker of `order` or no longer exist. Completes the transaction after the
+    /// last partition.
     public mutating func marked(
         _ order: MarkerOrder, in partitions: [TopicPartition], time: Timestamp
     ) -> [TransactionEffect] {
@@ -133,7 +136,7 @@ public struct TransactionShard: Sendable {
         return unmarked[order.id]?.isEmpty == true ? complete(order.id, time) : []
     }
 
-    /// Every partition has its marker.
+    /// Writes CompleteCommit or CompleteAbort once every partition has its marker.
     private func complete(_ id: Identifier, _ time: Timestamp) -> [TransactionEffect] {
         guard let transaction = transactions[id], transaction.state.isEnding else { return [] }
         return [write(id, transaction.completed(time))]
@@ -149,12 +152,12 @@ public struct TransactionShard: Sendable {
             [change], answer: ticket.map { TransactionAnswer(ticket: $0, reply: reply) })
     }
 
-    // MARK: Time
+    // MARK: Timers
 
-    /// When the shard wants to be called.
+    /// The time at which the driver must next call `timePassed`, or nil if no timer is set.
     public var nextDeadline: Instant? { deadlines.next }
 
-    /// Deadlines may have come up.
+    /// Fires all expired timers.
     public mutating func timePassed(now: Instant, time: Timestamp) -> [TransactionEffect] {
         var effects: [TransactionEffect] = []
         var due: [Timer] = []
@@ -175,7 +178,7 @@ public struct TransactionShard: Sendable {
         return effects
     }
 
-    /// Transactions that take longer than they may are aborted, and their producers fenced.
+    /// Aborts transactions that have exceeded their timeout and fences their producers.
     private func abortOverdue(_ time: Timestamp) -> [TransactionEffect] {
         ongoing.sorted().compactMap { id in
             guard let transaction = transactions[id],
@@ -185,7 +188,7 @@ public struct TransactionShard: Sendable {
         }
     }
 
-    /// Forgets ids that have not been used for long, a number at a time.
+    /// Deletes expired transactional IDs, at most `forgottenMax` per call.
     private mutating func forgetIdle(_ time: Timestamp) -> [TransactionEffect] {
         func isIdle(_ transaction: Transaction) -> Bool {
             transaction.isSettled && time - transaction.updatedAt >= settings.idExpiration

@@ -1,7 +1,7 @@
-/// The number of an API. A struct, not an enum, so that a key of a newer peer can be passed on.
+/// The numeric key of a Kafka API. It is a struct rather than an enum so that it can represent an unknown key from a
+/// newer peer.
 ///
-/// The names (`ApiKey.fetch`) and what is known about each are generated from the schemas; see
-/// `facts`.
+/// The named constants, such as `ApiKey.fetch`, and their `facts` are generated from the schemas.
 public struct ApiKey: Hashable, Comparable, Sendable, RawRepresentable {
     public let rawValue: Int16
     @inlinable public init(rawValue: Int16) { self.rawValue = rawValue }
@@ -9,10 +9,10 @@ public struct ApiKey: Hashable, Comparable, Sendable, RawRepresentable {
     @inlinable
     public static func < (a: ApiKey, b: ApiKey) -> Bool { a.rawValue < b.rawValue }
 
-    /// What the schema says about an API.
+    /// The properties of an API as declared in its schema.
     public struct Facts: Hashable, Sendable {
         public let key: ApiKey
-        /// As Kafka prints it: `Produce`.
+        /// The API's name as Kafka prints it, such as `Produce`.
         public let name: String
         /// Every version this build can read and write.
         public let versions: ClosedRange<Int16>
@@ -20,14 +20,14 @@ public struct ApiKey: Hashable, Comparable, Sendable, RawRepresentable {
         public let firstFlexibleVersion: Int16?
         public let isOnBrokers: Bool
         public let isOnControllers: Bool
-        /// A broker forwards it to the active controller inside an Envelope (KIP-590).
+        /// True if brokers forward the request to the active controller in an Envelope (KIP-590).
         public let isForwarded: Bool
-        /// Only nodes of the cluster may send it.
+        /// True if the request requires the `ClusterAction` permission, because only cluster nodes may send it.
         public let needsClusterAction: Bool
-        /// The highest of `versions` is offered only with `unstable.api.versions.enable`.
+        /// True if the highest version is advertised only with `unstable.api.versions.enable`.
         public let isLatestUnstable: Bool
 
-        /// The versions that are offered by default.
+        /// The versions that are advertised by default.
         public var stableVersions: ClosedRange<Int16> {
             guard isLatestUnstable, versions.upperBound > versions.lowerBound else {
                 return versions
@@ -36,7 +36,7 @@ public struct ApiKey: Hashable, Comparable, Sendable, RawRepresentable {
         }
     }
 
-    /// What is known about this API, nil if the key is unknown or its API is gone.
+    /// The API's properties, or nil if the key is unknown or the API has been removed.
     public var facts: Facts? {
         guard rawValue >= 0, Int(rawValue) < Self.byKey.count else { return nil }
         return Self.byKey[Int(rawValue)]
@@ -55,12 +55,11 @@ public struct ApiKey: Hashable, Comparable, Sendable, RawRepresentable {
         facts?.firstFlexibleVersion.map { version >= $0 } ?? false
     }
 
-    /// The version of the header before a request of this API and version.
+    /// Returns the request header version for this API version.
     public func requestHeaderVersion(_ version: Int16) -> Int16 { isFlexible(version) ? 2 : 1 }
 
-    /// The version of the header before a response. ApiVersions keeps the oldest form at all
-    /// versions: a client that has just connected cannot know yet what the other side understands
-    /// (KIP-511).
+    /// Returns the response header version for this API version. ApiVersions always uses header version 0, because a
+    /// newly connected client does not know yet which versions the server supports (KIP-511).
     public func responseHeaderVersion(_ version: Int16) -> Int16 {
         self == .apiVersions ? 0 : isFlexible(version) ? 1 : 0
     }

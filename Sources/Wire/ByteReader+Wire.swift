@@ -1,21 +1,20 @@
 public import Bytes
 public import Model
 
-/// The types of the wire that have two forms: lengths of fixed width, and compact ones (KIP-482),
-/// where 0 stands for null and a length n is written n + 1.
+/// Decoders for the protocol types that have both a fixed-width and a compact length prefix (KIP-482). In the compact
+/// form, 0 means null and a length n is encoded as n + 1.
 extension ByteReader {
-    /// The longest string, in any version.
+    /// The maximum length of a string in bytes, in any version.
     public static let stringBytesMax = 32_767
 
-    /// Sixteen bytes, most significant half first.
+    /// Reads a 16-byte UUID, most significant half first.
     @inlinable
     public mutating func uuid() throws(DecodeError) -> UUID {
         let high = try uint64()
         return UUID(high: high, low: try uint64())
     }
 
-    /// A compact length; nil for null. Values beyond a Java int read as null too, as they do in
-    /// Kafka.
+    /// Reads a compact length, or nil for null. As in Kafka, a value that overflows a Java int also reads as null.
     @inlinable
     mutating func compactLength() throws(DecodeError) -> Int? {
         let length = Int(Int32(bitPattern: try unsignedVarint())) - 1
@@ -36,8 +35,8 @@ extension ByteReader {
         return length < 0 ? nil : length
     }
 
-    /// A string, or nil for null. Bytes that are no UTF-8 become U+FFFD, as in Kafka: a node must
-    /// not refuse what its neighbours take.
+    /// Reads a nullable string. As in Kafka, invalid UTF-8 is replaced with U+FFFD, so that this node does not reject
+    /// input that Kafka nodes accept.
     ///
     /// The length limit also applies after that replacement, so every decoded string can be encoded again.
     public mutating func nullableString(flexible: Bool) throws(DecodeError) -> String? {
@@ -52,7 +51,7 @@ extension ByteReader {
         return text
     }
 
-    /// A string that may not be null.
+    /// Reads a non-nullable string.
     public mutating func string(
         _ field: String, flexible: Bool
     ) throws(DecodeError) -> String {
@@ -62,13 +61,13 @@ extension ByteReader {
         return value
     }
 
-    /// Bytes or records, as a slice of the input; nil for null.
+    /// Reads nullable bytes or records as a slice of the input.
     public mutating func nullableBytes(flexible: Bool) throws(DecodeError) -> SharedBytes? {
         guard let length = try longLength(flexible: flexible) else { return nil }
         return try bytes(length)
     }
 
-    /// Bytes or records that may not be null, as a slice of the input.
+    /// Reads non-nullable bytes or records as a slice of the input.
     public mutating func bytes(_ field: String, flexible: Bool) throws(DecodeError) -> SharedBytes {
         guard let value = try nullableBytes(flexible: flexible) else {
             throw .unexpectedNull(field)
@@ -76,7 +75,8 @@ extension ByteReader {
         return value
     }
 
-    /// The count of an array whose elements take `minimumSize` bytes at least; nil for null.
+    /// Reads a nullable array's element count, and checks that the input can hold that many elements of at least
+    /// `minimumSize` bytes.
     public mutating func nullableArrayCount(
         flexible: Bool, minimumSize: Int
     ) throws(DecodeError) -> Int? {
@@ -85,7 +85,7 @@ extension ByteReader {
         return count
     }
 
-    /// The count of an array that may not be null.
+    /// Reads and checks a non-nullable array's element count.
     public mutating func arrayCount(
         _ field: String, flexible: Bool, minimumSize: Int
     ) throws(DecodeError) -> Int {
@@ -94,18 +94,18 @@ extension ByteReader {
         return count
     }
 
-    /// The marker before a struct that may be null: negative for null.
+    /// Reads the presence marker of a nullable struct. A negative value means null.
     public mutating func isStructPresent() throws(DecodeError) -> Bool { try int8() >= 0 }
 
-    /// The marker of a nullable struct inside a tagged field: 0 for null.
+    /// Reads the presence marker of a nullable struct inside a tagged field. 0 means null.
     public mutating func isTaggedStructPresent() throws(DecodeError) -> Bool {
         try unsignedVarint() != 0
     }
 }
 
-/// Arrays of plain values.
+/// Decoders for arrays of primitive values.
 extension ByteReader {
-    /// Elements reserved before they were read: a count that lies costs no more than this.
+    /// The maximum number of elements to preallocate, which limits the memory that a forged count can claim.
     public static let reservedElementsMax = 1024
 
     @inlinable
@@ -117,7 +117,7 @@ extension ByteReader {
             return nil
         }
         var list: [T] = []
-        // The bytes are there, or the count would have been refused.
+        // Reserving the full count is safe, because it was checked against the remaining input.
         list.reserveCapacity(count)
         for _ in 0..<count { list.append(try integer()) }
         return list

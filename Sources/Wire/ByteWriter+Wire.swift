@@ -1,7 +1,7 @@
 public import Bytes
 public import Model
 
-/// The counterpart of `ByteReader+Wire.swift`.
+/// Encoders for the protocol types that `ByteReader+Wire.swift` decodes.
 extension ByteWriter {
     @inlinable
     public mutating func uuid(_ value: UUID) {
@@ -9,7 +9,7 @@ extension ByteWriter {
         uint64(value.low)
     }
 
-    /// A string. Kafka takes none of more than 32,767 bytes, even where the length could say more.
+    /// Writes a string. Kafka rejects strings over 32,767 bytes, even where a compact length could express more.
     ///
     /// A longer error message is truncated instead. It may quote a name of maximum length, and the client still
     /// needs the error code.
@@ -28,7 +28,7 @@ extension ByteWriter {
         utf8(value)
     }
 
-    /// A string or null.
+    /// Writes a nullable string.
     public mutating func nullableString(
         _ value: String?, _ field: String, flexible: Bool
     ) throws(EncodeError) {
@@ -36,7 +36,7 @@ extension ByteWriter {
         if flexible { unsignedVarint(0) } else { int16(-1) }
     }
 
-    /// A copy of bytes or records, with their length.
+    /// Writes the length and a copy of bytes or records.
     public mutating func bytes(
         _ value: SharedBytes, flexible: Bool
     ) throws(EncodeError) {
@@ -45,7 +45,7 @@ extension ByteWriter {
         if value.count > retainedMax { discard(value.count) } else { bytes(value) }
     }
 
-    /// A copy of bytes or records with their length, or null.
+    /// Writes the length and a copy of nullable bytes or records.
     public mutating func nullableBytes(
         _ value: SharedBytes?, flexible: Bool
     ) throws(EncodeError) {
@@ -53,26 +53,26 @@ extension ByteWriter {
         nullArray(flexible: flexible)
     }
 
-    /// The count of an array.
+    /// Writes an array's element count.
     public mutating func arrayCount(_ count: Int, flexible: Bool) {
         precondition(count < Int32.max, "an array that a length can describe")
         if flexible { unsignedVarint(UInt32(count + 1)) } else { int32(Int32(count)) }
     }
 
-    /// Null in the place of an array or of bytes.
+    /// Writes a null array or null bytes.
     public mutating func nullArray(flexible: Bool) {
         if flexible { unsignedVarint(0) } else { int32(-1) }
     }
 }
 
-/// Unwraps a field that this version cannot leave out.
+/// Unwraps a field that is not nullable in the version being encoded. Throws `unexpectedNull` if it is nil.
 @inlinable
 public func required<T>(_ value: T?, _ field: String) throws(EncodeError) -> T {
     guard let value else { throw .unexpectedNull(field) }
     return value
 }
 
-/// Arrays of plain values.
+/// Encoders for arrays of primitive values.
 extension ByteWriter {
     @inlinable
     public mutating func integers<T: FixedWidthInteger>(_ list: [T], flexible: Bool) {

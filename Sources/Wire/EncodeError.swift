@@ -1,19 +1,19 @@
-/// Why a message could not be written at a version. Always our own doing, but one that depends on
-/// what the peer negotiated, so it is answered and not trapped.
+/// An error from encoding a message at a given version. The cause is always local, but it depends on the version
+/// negotiated with the peer, so the encoder throws instead of trapping.
 public enum EncodeError: Error, Hashable, Sendable {
-    /// A version this build does not speak.
+    /// This build does not support the version.
     case unsupportedVersion(Int16)
-    /// A field holds something, and this version has no place for it.
+    /// A field has a non-default value but does not exist in this version.
     case fieldNotInVersion(String, Int16)
-    /// Null in a field that this version cannot leave out.
+    /// A field is nil but is not nullable in this version.
     case unexpectedNull(String)
-    /// A text of more bytes than a string may have (32,767 in any version).
+    /// A string exceeds the limit of 32,767 bytes, which applies in all versions.
     case stringTooLong(String, Int)
-    /// Bytes or a message longer than its length field can say.
+    /// A byte field or a message is too long for its length prefix.
     case tooLarge(Int)
-    /// Tagged fields in a version without them.
+    /// The message has tagged fields, but the version is not flexible.
     case taggedFieldsNotInVersion(Int16)
-    /// The same tag twice in one section.
+    /// A tagged section contains the same tag twice.
     case duplicateTag(UInt32)
 }
 

@@ -2,12 +2,11 @@ public import Bytes
 public import Model
 
 extension RequestHeader {
-    /// The API that is asked for.
+    /// The request's API key.
     public var apiKey: ApiKey { ApiKey(rawValue: requestApiKey) }
 
-    /// Reads the header at the start of a request frame (without its length). Which form it has is
-    /// decided by the key and version that both forms begin with; those of unknown APIs are taken
-    /// for the old form.
+    /// Decodes the header at the start of a request frame, after the length prefix. The leading API key and version
+    /// determine the header version. Unknown APIs are decoded with the non-flexible header.
     public init(request reader: inout ByteReader) throws(DecodeError) {
         var ahead = reader
         let key = ApiKey(rawValue: try ahead.int16())
@@ -16,7 +15,7 @@ extension RequestHeader {
     }
 }
 
-/// A request frame, ready to send: int32 length, header, body.
+/// Encodes a request frame: int32 length, header and body.
 public func encodeRequest<M: RequestMessage>(
     _ message: M, version: Int16, correlationID: Int32, clientID: Identifier?
 ) throws(EncodeError) -> SharedBytes {
@@ -33,7 +32,7 @@ public func encodeRequest<M: RequestMessage>(
     return writer.finish()
 }
 
-/// A response frame, ready to send: int32 length, header, body.
+/// Encodes a response frame: int32 length, header and body.
 public func encodeResponse<M: ResponseMessage>(
     _ message: M, version: Int16, correlationID: Int32, capacity: Int = 512
 ) throws(EncodeError) -> SharedBytes {
@@ -84,8 +83,8 @@ public func encodeOrMeasureResponse<M: ResponseMessage>(
     return .frame(writer.finish())
 }
 
-/// Reads a response frame (without its length) to a request that was sent at `version`. Bytes after
-/// the body are passed over, as in Kafka's clients.
+/// Decodes the response frame, without its length prefix, for a request sent at `version`. Trailing bytes are ignored,
+/// as in Kafka's clients.
 public func decodeResponse<M: ResponseMessage>(
     _ type: M.Type = M.self, version: Int16, from frame: SharedBytes
 ) throws(DecodeError) -> (correlationID: Int32, message: M) {
@@ -96,7 +95,7 @@ public func decodeResponse<M: ResponseMessage>(
 }
 
 extension ByteWriter {
-    /// Writes the length of everything behind the first four bytes into them.
+    /// Overwrites the first four bytes with the length of the rest of the buffer.
     mutating func patchLength() throws(EncodeError) {
         guard let length = Int32(exactly: count - 4) else { throw .tooLarge(count) }
         overwrite(length, at: 0)

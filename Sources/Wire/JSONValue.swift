@@ -1,4 +1,4 @@
-/// A JSON text as a value: enough for the files that Kafka's tools take, and for signed tokens.
+/// A parsed JSON value. The parser covers the input files of Kafka's tools and signed tokens.
 public indirect enum JSONValue: Hashable, Sendable {
     case null
     case bool(Bool)
@@ -7,14 +7,14 @@ public indirect enum JSONValue: Hashable, Sendable {
     case array([JSONValue])
     case object([String: JSONValue])
 
-    /// What is wrong, and where, in characters from the start.
+    /// A JSON syntax error and its position, in characters from the start of the text.
     public struct ParseError: Error, Hashable, Sendable, CustomStringConvertible {
         public let reason: String
         public let position: Int
         public var description: String { "not JSON: \(reason) at character \(position)" }
     }
 
-    /// Values inside values; a file has no use for more.
+    /// The maximum nesting depth.
     private static let depthMax = 64
 
     public init(parsing text: String) throws(ParseError) {
@@ -24,7 +24,7 @@ public indirect enum JSONValue: Hashable, Sendable {
         guard parser.index == parser.text.count else { throw parser.error("something follows") }
     }
 
-    /// A member of an object; nil for other values, and for one that it does not have.
+    /// The object member with this name, or nil if it is missing or the value is not an object.
     public subscript(name: String) -> JSONValue? {
         guard case .object(let members) = self else { return nil }
         return members[name]

@@ -1,9 +1,9 @@
 public import Bytes
 public import Model
 
-/// Writes compact JSON, as far as Kafka's dump tools and state files need it.
+/// A writer of compact JSON, sufficient for the output of Kafka's dump tools and for state files.
 public struct JSONWriter: Sendable {
-    /// What was written so far.
+    /// The JSON written so far.
     public private(set) var text = ""
     private var needsComma = false
 
@@ -14,7 +14,7 @@ public struct JSONWriter: Sendable {
         needsComma = true
     }
 
-    /// The name of the member whose value comes next.
+    /// Writes the name of an object member. The next call must write its value.
     public mutating func name(_ name: String) {
         separate()
         quoted(name)
@@ -55,7 +55,7 @@ public struct JSONWriter: Sendable {
 
     public mutating func float64(_ value: Double) {
         separate()
-        // JSON has no word for the values that are no numbers; Jackson quotes them.
+        // JSON cannot represent NaN or infinity. Quote them, as Jackson does.
         text += value.isFinite ? "\(value)" : "\"\(value)\""
     }
 
@@ -66,7 +66,7 @@ public struct JSONWriter: Sendable {
 
     public mutating func uuid(_ value: UUID) { string(value.description) }
 
-    /// Bytes as base64 with padding.
+    /// Writes bytes as a padded base64 string.
     public mutating func bytes(_ value: SharedBytes) {
         separate()
         text += "\""

@@ -1,6 +1,6 @@
 public import Bytes
 
-/// A tagged field that this build has no name for. It is kept, and written back.
+/// An undecoded tagged field. Messages preserve unknown tagged fields in this form and encode them again.
 public struct RawTaggedField: Hashable, Sendable {
     public var tag: UInt32
     public var data: SharedBytes
@@ -12,15 +12,15 @@ public struct RawTaggedField: Hashable, Sendable {
 }
 
 extension ByteReader {
-    /// The number of fields in the tagged section that begins here.
+    /// Reads the field count at the start of a tagged section.
     public mutating func taggedFieldCount() throws(DecodeError) -> Int {
         let count = Int(try unsignedVarint())
-        // A field takes a tag and a size at least.
+        // Each field takes at least two bytes, for its tag and its size.
         if count > 0 { try reserve(elements: count, minimumSize: 2) }
         return count
     }
 
-    /// A whole tagged section of a struct that defines no tags itself.
+    /// Reads the whole tagged section of a struct whose schema defines no tags.
     public mutating func taggedFields() throws(DecodeError) -> [RawTaggedField] {
         let count = try taggedFieldCount()
         guard count > 0 else { return [] }
@@ -32,14 +32,13 @@ extension ByteReader {
         return fields
     }
 
-    /// Checks that a known tagged field, of `size` bytes from `start`, was read to its end exactly.
+    /// Checks that decoding a known tagged field consumed exactly `size` bytes from `start`.
     public func endTaggedField(start: Int, size: Int) throws(DecodeError) {
         guard position - start == size else { throw .invalidLength(size) }
     }
 }
 
-/// A tagged section being put together: known fields that differ from their defaults, and unknown
-/// ones.
+/// A builder for a tagged section. It collects the known fields with non-default values and the unknown fields.
 public struct TaggedSection {
     private var fields: [RawTaggedField]
 
@@ -50,14 +49,14 @@ public struct TaggedSection {
         fields.append(RawTaggedField(tag: tag, data: data))
     }
 
-    /// Writes the section, tags ascending.
+    /// Writes the section in ascending tag order.
     public consuming func write(to writer: inout ByteWriter) throws(EncodeError) {
         try writer.taggedFields(fields)
     }
 }
 
 extension ByteWriter {
-    /// A tagged section of `fields`, tags ascending.
+    /// Writes `fields` as a tagged section in ascending tag order.
     public mutating func taggedFields(_ fields: [RawTaggedField]) throws(EncodeError) {
         guard !fields.isEmpty else {
             int8(0)
@@ -75,7 +74,8 @@ extension ByteWriter {
         }
     }
 
-    /// The tagged section of a struct that defines no tags itself, at a version that may have none.
+    /// Writes the tagged section of a struct whose schema defines no tags. In a non-flexible version, writes nothing
+    /// and throws if `fields` is not empty.
     public mutating func taggedFields(
         _ fields: [RawTaggedField], flexible: Bool, version: Int16
     ) throws(EncodeError) {

@@ -1,6 +1,6 @@
 public import Bytes
 
-/// Something with a schema: encoded and decoded as a whole, at one version.
+/// A message that is defined by a schema and is encoded and decoded as a whole at one version.
 public protocol WireMessage: Sendable, Equatable {
     /// The name in the schema, for errors and dumps.
     static var schemaName: String { get }
@@ -9,14 +9,14 @@ public protocol WireMessage: Sendable, Equatable {
     /// The first version with compact lengths and tagged sections, nil if there is none.
     static var firstFlexibleVersion: Int16? { get }
 
-    /// Every field at its default.
+    /// Creates a message with all fields set to their defaults.
     init()
 
-    /// Reads one message and stops behind it. Leftover bytes are the caller's to judge: Kafka
-    /// passes over them after a request, and refuses them after a metadata record.
+    /// Decodes one message and leaves the reader at its end. The caller decides how to treat trailing bytes: Kafka
+    /// ignores them after a request and rejects them after a metadata record.
     init(from reader: inout ByteReader, version: Int16) throws(DecodeError)
 
-    /// Appends the message. What was written before an error is undefined.
+    /// Appends the encoded message. After an error, the writer's contents are undefined.
     func encode(to writer: inout ByteWriter, version: Int16) throws(EncodeError)
 }
 
@@ -28,23 +28,22 @@ extension WireMessage {
     }
 }
 
-/// A request, with the type of its answer. Both have the same versions.
+/// A request and its associated response type. Both support the same versions.
 public protocol RequestMessage: WireMessage {
     associatedtype Response: ResponseMessage
     static var apiKey: ApiKey { get }
 }
 
-/// The answer to a request.
+/// The response to a request.
 public protocol ResponseMessage: WireMessage {
     static var apiKey: ApiKey { get }
 }
 
 /// A record of an internal log, or a body that is stored in one.
 public protocol RecordMessage: WireMessage {
-    /// The number of the record's type within its log; nil for a body that stands alone.
+    /// The record type ID within its log, or nil for a standalone body.
     static var recordType: Int16? { get }
 
-    /// The members of the message as JSON, in the schema's order and names, as Kafka's dump tools
-    /// print them at `version`.
+    /// Writes the message as JSON with the schema's field names and order, as Kafka's dump tools print it at `version`.
     func writeJSON(to json: inout JSONWriter, version: Int16)
 }

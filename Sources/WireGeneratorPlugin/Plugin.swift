@@ -1,7 +1,7 @@
 import Foundation
 import PackagePlugin
 
-/// Runs `wire-generator` over a room's `Definitions/` before the room is compiled.
+/// A build plugin that runs `wire-generator` on a module's `Definitions/` before the module is compiled.
 @main struct WireGeneratorPlugin: BuildToolPlugin {
     func createBuildCommands(context: PluginContext, target: any Target) throws -> [Command] {
         guard let target = target as? any SourceModuleTarget else { return [] }
@@ -11,7 +11,7 @@ import PackagePlugin
         let spanning: [String]
         switch target.name {
         case "Wire":
-            // The table of API keys is derived from the messages of the room above.
+            // The API key table is derived from the schemas of the `WireMessages` module.
             kind = "keys"
             spanning = ["ApiKey+All"]
             inputs += schemas(
@@ -35,8 +35,7 @@ import PackagePlugin
         ]
     }
 
-    /// The schema files below `Definitions/`, sorted: directory order differs from machine to
-    /// machine.
+    /// Returns the schema files under `Definitions/`, sorted because directory order differs between machines.
     private func schemas(in directory: URL) -> [URL] {
         let definitions = directory.appending(path: "Definitions")
         let files = FileManager.default.enumerator(at: definitions, includingPropertiesForKeys: nil)

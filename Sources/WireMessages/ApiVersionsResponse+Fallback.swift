@@ -3,11 +3,11 @@ internal import Model
 internal import Wire
 
 extension ApiVersionsResponse {
-    /// Reads the answer to the first request on a connection (a frame without its length).
+    /// Decodes the ApiVersions response frame, without its length prefix, at the start of a connection.
     ///
-    /// A broker that does not know the version that was asked for answers in version 0, with the
-    /// error UNSUPPORTED_VERSION and the versions that it does know (KIP-511). The error stands in
-    /// the same place in all versions, so it decides how the rest is read.
+    /// A broker that does not support the requested version responds in version 0, with UNSUPPORTED_VERSION and its
+    /// supported versions (KIP-511). The error code has the same position in all versions, so it determines the version
+    /// used to decode the rest.
     public static func negotiated(
         version: Int16, from frame: SharedBytes
     ) throws(DecodeError) -> (correlationID: Int32, message: ApiVersionsResponse) {

@@ -1,34 +1,34 @@
-/// Lines of Swift with their indentation.
+/// A builder of indented Swift source text.
 struct CodeWriter {
     private(set) var text = ""
     private var depth = 0
 
-    /// One line; an empty one stays empty.
+    /// Appends a line at the current indentation. Empty lines are not indented.
     mutating func line(_ line: String = "") {
         if !line.isEmpty { text += String(repeating: "    ", count: depth) + line }
         text += "\n"
     }
 
-    /// `head {`, what `body` writes one step deeper, `}`.
+    /// Writes `head {`, the indented output of `body`, and `}`.
     mutating func block(_ head: String, _ body: (inout CodeWriter) -> Void) {
         line(head + " {")
         indented(body)
         line("}")
     }
 
-    /// What `body` writes, one step deeper.
+    /// Indents the output of `body` by one level.
     mutating func indented(_ body: (inout CodeWriter) -> Void) {
         depth += 1
         body(&self)
         depth -= 1
     }
 
-    /// `if condition { … }`, or just the body where there is no condition.
+    /// Wraps the output of `body` in `if condition { … }`, or writes it unwrapped if `condition` is nil.
     mutating func when(_ condition: String?, _ body: (inout CodeWriter) -> Void) {
         if let condition { block("if \(condition)", body) } else { body(&self) }
     }
 
-    /// Continues the last block: `} head {`.
+    /// Continues the previous block with `} head {`, for example with an `else` branch.
     mutating func otherwise(_ head: String, _ body: (inout CodeWriter) -> Void) {
         precondition(text.hasSuffix("}\n"), "an else needs a block before it")
         text.removeLast()

@@ -1,31 +1,31 @@
-/// One `.schema` file: an API with its two messages, or records and headers.
+/// A parsed `.schema` file: an API with its request and response, or a list of records and headers.
 public struct SchemaFile: Sendable {
     public let name: String
     public let api: API?
     public let messages: [Message]
 }
 
-/// What a file says about an API beside its messages.
+/// The API-level declarations of a schema file.
 public struct API: Hashable, Sendable {
-    /// Which kind of listener serves it.
+    /// A kind of listener that serves the API.
     public enum Listener: String, Sendable { case broker, controller }
 
     public let key: Int16
     public let name: String
     public var listeners: [Listener] = []
-    /// A broker forwards it to the active controller.
+    /// True if brokers forward the request to the active controller.
     public var isForwarded = false
-    /// Only nodes of the cluster may send it.
+    /// True if the request requires the `ClusterAction` permission, because only cluster nodes may send it.
     public var needsClusterAction = false
-    /// The highest version is offered only with the unstable-API switch.
+    /// True if the highest version is advertised only when unstable API versions are enabled.
     public var isLatestUnstable = false
     public let about: [String]
     public let location: SourceLocation
 }
 
-/// A message: what is encoded and decoded as a whole at one version.
+/// The definition of a message, the unit that is encoded and decoded at one version.
 public struct Message: Sendable {
-    /// The word that opens a message. Record types count within their kind.
+    /// The keyword that starts a message definition. Record type IDs are unique within a kind.
     public enum Kind: String, CaseIterable, Sendable {
         case request, response, header, data, metadata, tiered
         case groupKey = "group-key"
@@ -35,7 +35,7 @@ public struct Message: Sendable {
         case transactionKey = "transaction-key"
         case transactionValue = "transaction-value"
 
-        /// Whether a number follows the word.
+        /// True if the keyword is followed by a record type ID.
         var isNumbered: Bool {
             switch self {
             case .request, .response, .header, .data: false
@@ -49,7 +49,7 @@ public struct Message: Sendable {
     public let key: Int16?
     public let name: String
     public let versions: VersionRange
-    /// From here on compact lengths and tagged sections are in use; nil if never.
+    /// The first version with compact lengths and tagged sections, or nil if no version is flexible.
     public let firstFlexible: Int16?
     public let fields: [Field]
     /// Structs that several fields share.
@@ -66,7 +66,7 @@ public struct Message: Sendable {
         firstFlexible.flatMap { VersionRange(max($0, versions.lower), versions.upper) }
     }
 
-    /// Every struct of the message, in the order in which the file shows them.
+    /// All structs of the message, in source order.
     public var structures: [Structure] {
         var all: [Structure] = []
         func visit(_ fields: [Field]) {
@@ -96,7 +96,7 @@ public struct Structure: Sendable {
 
 /// One field of a message or struct.
 public struct Field: Sendable {
-    /// A field that travels in the tagged section.
+    /// The tag number of a tagged field and the versions in which the field is tagged.
     public struct Tag: Hashable, Sendable {
         public let number: UInt32
         public let versions: VersionRange
@@ -104,23 +104,23 @@ public struct Field: Sendable {
 
     public let name: String
     public let type: FieldType
-    /// Where the field exists.
+    /// The versions in which the field exists.
     public let versions: VersionRange
-    /// Where it may be null.
+    /// The versions in which the field is nullable.
     public let nullable: VersionRange?
     public let tag: Tag?
     public let defaultValue: DefaultValue?
-    /// Whether a version without the field drops a value silently.
+    /// True if encoding a version without the field silently drops its value instead of failing.
     public let isIgnorable: Bool
-    /// Keeps the old length prefix even in flexible versions.
+    /// True if the field keeps its fixed-width length prefix in flexible versions.
     public let isInflexible: Bool
-    /// The struct that the lines below the field define.
+    /// The struct defined by the indented lines below the field, if any.
     public let inline: Structure?
     public let about: [String]
     public let location: SourceLocation
 }
 
-/// What stands after `=`.
+/// A field's default value, written after `=` in the schema.
 public enum DefaultValue: Hashable, Sendable {
     case null
     case bool(Bool)
@@ -136,7 +136,7 @@ public indirect enum FieldType: Hashable, Sendable {
     case structure(String)
     case array(FieldType)
 
-    /// Reads `int32`, `[string]`, `FetchTopic`; nil if it is none of them.
+    /// Parses a type such as `int32`, `[string]` or `FetchTopic`. Returns nil if the text is not a valid type.
     public init?(_ text: Substring) {
         if text.hasPrefix("["), text.hasSuffix("]") {
             guard let element = FieldType(text.dropFirst().dropLast()) else { return nil }
@@ -157,12 +157,12 @@ public indirect enum FieldType: Hashable, Sendable {
         "string": .string, "identifier": .identifier, "bytes": .bytes, "records": .records,
     ]
 
-    /// The element of an array, or the type itself.
+    /// The element type of an array, or the type itself otherwise.
     public var element: FieldType {
         if case .array(let element) = self { element } else { self }
     }
 
-    /// The name of the struct in it, if there is one.
+    /// The name of the struct if the type is a struct or an array of structs.
     public var structureName: String? {
         if case .structure(let name) = element { name } else { nil }
     }
@@ -172,7 +172,7 @@ public indirect enum FieldType: Hashable, Sendable {
 
     public var isArray: Bool { if case .array = self { true } else { false } }
 
-    /// Whether there is a form on the wire for null.
+    /// True if the wire format can represent null for this type.
     public var canBeNull: Bool {
         switch self {
         case .string, .identifier, .bytes, .records, .structure, .array: true
@@ -180,7 +180,7 @@ public indirect enum FieldType: Hashable, Sendable {
         }
     }
 
-    /// The values of an integer type.
+    /// The value range of an integer type, or nil for other types.
     var integerRange: ClosedRange<Int64>? {
         switch self {
         case .int8: Int64(Int8.min)...Int64(Int8.max)
@@ -194,7 +194,7 @@ public indirect enum FieldType: Hashable, Sendable {
     }
 }
 
-/// Names are ASCII letters and digits.
+/// Returns true for the characters allowed in names: ASCII letters and digits.
 func isNameCharacter(_ character: Character) -> Bool {
     character.isASCII && (character.isLetter || character.isNumber)
 }

@@ -1,10 +1,9 @@
-/// Finds what a single line of a schema cannot show to be wrong: names used twice, tags with gaps,
-/// nulls and defaults where the type has none, halves of an API that disagree. The rules are listed
-/// in `Grammar.md`.
+/// The semantic validator of parsed schemas. It finds errors that span lines, such as duplicate names, gaps in tag
+/// numbers, invalid nullability or defaults, and a mismatched request and response. `Grammar.md` lists the rules.
 public struct SchemaChecker {
     private var errors: [SchemaError] = []
 
-    /// Everything wrong with `files` taken together, in the order of the files.
+    /// Validates `files` together and returns all errors, in file order.
     public static func check(_ files: [SchemaFile]) -> [SchemaError] {
         var checker = SchemaChecker()
         checker.checkUniqueness(files)
@@ -19,7 +18,7 @@ public struct SchemaChecker {
         errors.append(SchemaError(location, reason))
     }
 
-    /// Reports every value of `seen` that occurs twice.
+    /// Reports every duplicate key in `items`.
     private mutating func checkUnique(
         _ items: [(key: String, location: SourceLocation)], _ what: String
     ) {
@@ -43,7 +42,7 @@ public struct SchemaChecker {
             checkUnique(
                 numbered.map { ("\($0.key ?? 0)", $0.location) }, "\(kind.rawValue) type")
         }
-        // The build writes one Swift file for each.
+        // File names must be unique, because the build generates one Swift file per schema file.
         let names = files.map { file in
             (
                 String(file.name.split(separator: "/").last ?? ""),
@@ -165,7 +164,8 @@ public struct SchemaChecker {
         }
     }
 
-    /// A struct inside itself would have no end in memory, and its decoder none on hostile input.
+    /// Reports recursive structs. They would have unbounded size, and malicious input could make their decoder recurse
+    /// without limit.
     private mutating func checkCycles(_ message: Message) {
         let members = Dictionary(
             message.structures.map { ($0.name, $0) }, uniquingKeysWith: { first, _ in first })

@@ -1,7 +1,7 @@
-/// A place in a schema file.
+/// A line in a schema file.
 public struct SourceLocation: Hashable, Sendable, CustomStringConvertible {
     public let file: String
-    /// Counted from 1.
+    /// The line number, starting at 1.
     public let line: Int
 
     public init(file: String, line: Int) {
@@ -12,8 +12,7 @@ public struct SourceLocation: Hashable, Sendable, CustomStringConvertible {
     public var description: String { "\(file):\(line)" }
 }
 
-/// What is wrong with a schema, in the form that editors and build tools link: `file:line: error:
-/// …`.
+/// An error in a schema. Its description has the form `file:line: error: …`, which editors and build tools recognize.
 public struct SchemaError: Error, Hashable, Sendable, CustomStringConvertible {
     public let location: SourceLocation
     public let reason: String

@@ -1,4 +1,4 @@
-/// A line that says something: its depth, its words and the comment above it.
+/// A schema line that is neither blank nor a comment, with its indentation level, tokens and preceding comment.
 struct SchemaLine {
     let depth: Int
     let words: [Substring]
@@ -6,7 +6,7 @@ struct SchemaLine {
     let location: SourceLocation
 }
 
-/// Splits a file into lines of words. Depth is counted in steps of four spaces.
+/// The tokenizer for schema files. One indentation level is four spaces.
 struct SchemaLines {
     private(set) var lines: [SchemaLine] = []
     private var next = 0
@@ -41,7 +41,7 @@ struct SchemaLines {
         end = SourceLocation(file: file, line: max(number, 1))
     }
 
-    /// Words are separated by spaces; a quoted text is one word, quotes included.
+    /// Splits a line into tokens at spaces. A quoted string is one token, including its quotes.
     private static func words(
         _ body: Substring, _ location: SourceLocation
     ) throws(SchemaError) -> [Substring] {
@@ -65,7 +65,8 @@ struct SchemaLines {
         return words
     }
 
-    /// The next line if it is at `depth` exactly. A deeper line where none belongs is an error.
+    /// Consumes the next line if it is at `depth`. Returns nil if it is indented less, and throws if it is indented
+    /// more.
     mutating func take(at depth: Int) throws(SchemaError) -> SchemaLine? {
         guard next < lines.count else { return nil }
         let line = lines[next]
@@ -77,6 +78,6 @@ struct SchemaLines {
         return line
     }
 
-    /// The next line, left in place.
+    /// The next line, without consuming it.
     var peek: SchemaLine? { next < lines.count ? lines[next] : nil }
 }

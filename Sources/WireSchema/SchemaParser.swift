@@ -1,14 +1,13 @@
-/// Reads a `.schema` file. `Grammar.md` is the description of what it accepts.
+/// The parser for `.schema` files. `Grammar.md` describes the grammar.
 ///
-/// The parser settles versions as it goes: a field without versions has those of the struct around
-/// it, and
-/// `v3+` ends where the struct ends. What a single line cannot tell is the checker's.
+/// The parser resolves version ranges: a field without a range inherits the range of its enclosing struct, and an open
+/// range such as `v3+` ends at that struct's last version. `SchemaChecker` finds errors that span lines.
 public struct SchemaParser {
     private var lines: SchemaLines
     private var api: API?
     private var messages: [Message] = []
 
-    /// Parses the file's `text`; `file` is the name that errors carry.
+    /// Parses `text`. `file` is the file name used in errors.
     public static func parse(_ text: String, file: String) throws(SchemaError) -> SchemaFile {
         var parser = SchemaParser(lines: try SchemaLines(text, file: file))
         while let line = try parser.lines.take(at: 0) { try parser.topLevel(line) }
@@ -95,7 +94,7 @@ public struct SchemaParser {
             fields: fields, commonStructs: structs, about: about, location: line.location)
     }
 
-    /// Fields at `depth`, then common structs, which only a message may have.
+    /// Parses the fields at `depth`, followed by the common structs, which are allowed only at message level.
     private mutating func members(
         within versions: VersionRange, depth: Int
     ) throws(SchemaError) -> ([Field], [Structure]) {
@@ -163,7 +162,7 @@ public struct SchemaParser {
             inline: try inline(type, line, versions), about: line.about, location: line.location)
     }
 
-    /// The struct that the deeper lines after a field define, if there are any.
+    /// Parses the inline struct defined by the indented lines after a field, if any.
     private mutating func inline(
         _ type: FieldType, _ line: SchemaLine, _ versions: VersionRange
     ) throws(SchemaError) -> Structure? {

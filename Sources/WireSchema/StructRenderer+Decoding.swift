@@ -22,14 +22,14 @@ extension StructRenderer {
         }
     }
 
-    /// The test that null is allowed here: `true`, `false` or an expression.
+    /// Returns the Swift condition under which the field is nullable: `true`, `false` or a version check.
     private func nullability(_ field: Field) -> String {
         guard let nullable = field.nullable else { return "false" }
         if nullable.contains(field.versions) { return "true" }
         return condition(nullable) ?? "true"
     }
 
-    /// One expression that reads a value, choosing between its nullable and its plain form.
+    /// Returns an expression that selects the nullable or the non-nullable read, depending on the version.
     private func choose(_ field: Field, _ nullable: String, _ plain: String) -> String {
         switch nullability(field) {
         case "true": nullable

@@ -13,7 +13,8 @@ extension StructRenderer {
         }
     }
 
-    /// The field in its place, and the refusal of a value that this version has no place for.
+    /// Emits the encoding of an untagged field, and a check that rejects a non-default value in versions without the
+    /// field.
     private func encodeInPlace(_ field: Field, _ code: inout CodeWriter) {
         let refusal = { (code: inout CodeWriter) in
             code.line("throw .fieldNotInVersion(\"\(path).\(field.name)\", version)")
@@ -24,7 +25,7 @@ extension StructRenderer {
             let test = condition(range)
             code.when(test) { encode(field, isTagged: false, to: "writer", &$0) }
             guard refuses else { return }
-            // In a version that tags the field it is written later, and not refused here.
+            // Do not reject the value in versions where the field is tagged. The tagged section writes it later.
             let absent = field.tag.flatMap { absence($0.versions).map { " && \($0)" } } ?? ""
             if field.tag != nil, absent.isEmpty { return }
             code.otherwise("else if \(differsFromDefault(field))\(absent)", refusal)
@@ -33,7 +34,7 @@ extension StructRenderer {
         }
     }
 
-    /// A test that `version` is not in `range`; nil if it always is.
+    /// Returns a Swift condition that is true if `version` is outside `range`, or nil if `range` covers all versions.
     private func absence(_ range: VersionRange) -> String? {
         if range.lower > versions.lower, range.upper >= versions.upper {
             return "version < \(range.lower)"
@@ -76,7 +77,7 @@ extension StructRenderer {
         }
     }
 
-    /// A value whose nullable form is one call.
+    /// Emits the encoding of a string or bytes field, whose nullable form is a single writer call.
     private func encodeNullable(
         _ field: Field, _ code: inout CodeWriter, nullable: String, plain: (String) -> String
     ) {

@@ -1,6 +1,6 @@
 extension StructRenderer {
-    /// Fields in the schema's order; those that the version lacks and tagged ones at their default
-    /// are left out, as in Kafka's own converters.
+    /// Emits `writeJSON`, which writes the fields in schema order. Like Kafka's JSON converters, it omits fields that
+    /// the version lacks and tagged fields with their default value.
     func renderJSON(_ code: inout CodeWriter) {
         code.line()
         code.block("public func writeJSON(to json: inout JSONWriter, version: Int16)") { code in

@@ -1,7 +1,7 @@
 extension StructRenderer {
     func property(_ field: Field) -> String { SwiftNames.property(field.name) }
 
-    /// The property as code inside the struct says it: parameters may have the same name.
+    /// Returns the property name prefixed with `self.`, because a parameter may shadow it.
     func own(_ field: Field) -> String { "self." + property(field) }
 
     /// Whether the field is one of the int16 fields that hold an error code.
@@ -39,7 +39,7 @@ extension StructRenderer {
         }
     }
 
-    /// The value of a field that nobody set.
+    /// Returns the Swift expression for the field's default value.
     func defaultValue(_ field: Field) -> String {
         switch field.defaultValue {
         case .null: return "nil"
@@ -62,7 +62,7 @@ extension StructRenderer {
         }
     }
 
-    /// The test that a field holds something else than its default.
+    /// Returns a Swift condition that is true if the field has a non-default value.
     func differsFromDefault(_ field: Field) -> String {
         let name = own(field)
         if field.defaultValue == .null { return "\(name) != nil" }
@@ -79,14 +79,14 @@ extension StructRenderer {
         }
     }
 
-    /// The fewest bytes that a value of the struct takes in any of `range`.
+    /// Returns the minimum encoded size of `type` in bytes over all versions in `range`, and at least 1.
     func minimumSize(of type: FieldType, in range: VersionRange) -> Int {
         max(1, range.versions.map { message.minimumSize(of: type, at: $0) }.min() ?? 1)
     }
 }
 
 extension Message {
-    /// The fewest bytes that a value of `type` takes at `version`.
+    /// Returns the minimum encoded size of `type` in bytes at `version`.
     func minimumSize(of type: FieldType, at version: Int16) -> Int {
         let isCompact = isFlexible(version)
         switch type {

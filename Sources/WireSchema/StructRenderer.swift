@@ -1,21 +1,20 @@
-/// Renders one message or inner struct: state, initialisers, decoding, encoding, and JSON for
-/// records.
+/// The code generator for one message or nested struct. It emits the properties, initialisers, decoder, encoder and,
+/// for records, the JSON writer.
 ///
-/// The output is written for the compiler's sake as much as for the reader's: one plain statement
-/// per field, no closures, no generics, no large expressions, so that fourteen thousand lines build
-/// in seconds.
+/// The output is kept simple for fast compilation: one plain statement per field, and no closures, generics or large
+/// expressions. This lets fourteen thousand generated lines build in seconds.
 struct StructRenderer {
     let message: Message
     let name: String
     /// The versions in which this struct can occur.
     let versions: VersionRange
     let fields: [Field]
-    /// Whether this is the message itself.
+    /// True for the top-level message, false for a nested struct.
     let isMessage: Bool
     let about: [String]
     let writesJSON: Bool
 
-    /// The type's name as errors show it.
+    /// The qualified type name used in error messages.
     var path: String { isMessage ? name : "\(message.name).\(name)" }
 
     /// Whether a version of this struct has tagged sections.
@@ -23,8 +22,8 @@ struct StructRenderer {
         message.firstFlexible.map { $0 <= versions.upper } ?? false
     }
 
-    /// The expression that tells whether a version is flexible: a constant where it always or never
-    /// is.
+    /// The Swift expression that is true in flexible versions. It is a literal if all or none of the versions are
+    /// flexible.
     var flexible: String {
         guard let first = message.firstFlexible, first <= versions.upper else { return "false" }
         return first <= versions.lower ? "true" : "flexible"
@@ -34,20 +33,20 @@ struct StructRenderer {
         field.isInflexible ? "false" : isTagged ? "true" : flexible
     }
 
-    /// Fields with a tag in some version, ascending by tag.
+    /// The fields that are tagged in any version, sorted by tag.
     var taggedFields: [(field: Field, tag: Field.Tag)] {
         fields.compactMap { field in field.tag.map { (field, $0) } }
             .sorted { $0.1.number < $1.1.number }
     }
 
-    /// The versions in which a field stands in its place, not in the tagged section.
+    /// Returns the versions in which the field is encoded by position rather than in the tagged section.
     func positional(_ field: Field) -> VersionRange? {
         guard let tag = field.tag else { return field.versions }
-        // The checker makes sure that tagged versions reach to the end of the field's.
+        // `SchemaChecker` guarantees that the tagged versions extend to the field's last version.
         return VersionRange(field.versions.lower, tag.versions.lower - 1)
     }
 
-    /// A test that `version` is in `range`; nil if it always is.
+    /// Returns a Swift condition that is true if `version` is in `range`, or nil if `range` covers all versions.
     func condition(_ range: VersionRange) -> String? {
         let isOpenBelow = range.lower <= versions.lower
         let isOpenAbove = range.upper >= versions.upper

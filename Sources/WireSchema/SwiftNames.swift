@@ -1,5 +1,5 @@
-/// How names of the schema become names of Swift: `TopicIds` → `topicIDs`, `NewIsr` → `newISR`,
-/// `Isr` → `isr`. Type names stay as they are.
+/// The conversion of schema names to Swift names: `TopicIds` → `topicIDs`, `NewIsr` → `newISR`, `Isr` → `isr`. Type
+/// names are not changed.
 enum SwiftNames {
     private static let acronyms: [String: String] = ["Id": "ID", "Ids": "IDs", "Isr": "ISR"]
 
@@ -12,7 +12,7 @@ enum SwiftNames {
         "var", "where", "while",
     ]
 
-    /// The property for a field.
+    /// Returns the Swift property name for a field.
     static func property(_ name: String) -> String {
         var words: [String] = []
         for character in name {
@@ -23,12 +23,12 @@ enum SwiftNames {
         return escaped(words[0].lowercased() + rest.joined())
     }
 
-    /// A case or constant for a type: only the first letter changes.
+    /// Returns the enum case or constant name for a type by lowercasing its first letter.
     static func lowerFirst(_ name: String) -> String {
         escaped(name.prefix(1).lowercased() + name.dropFirst())
     }
 
-    /// The name in JSON, as Kafka prints it.
+    /// Returns the field's JSON name as Kafka prints it.
     static func json(_ name: String) -> String {
         name.prefix(1).lowercased() + name.dropFirst()
     }
@@ -38,7 +38,7 @@ enum SwiftNames {
         var text = ""
         var wasCapital = true
         for character in name {
-            // Capitals in a row are one word: `KRaftVersion` is `KRAFT_VERSION`.
+            // Consecutive capitals form one word: `KRaftVersion` becomes `KRAFT_VERSION`.
             if character.isUppercase, !wasCapital { text += "_" }
             wasCapital = character.isUppercase
             text += character.uppercased()

@@ -1,5 +1,5 @@
 extension SwiftRenderer {
-    /// A list of all record types.
+    /// Generates `RecordCatalogue`, the list of all record types.
     public static func recordCatalogue(_ files: [SchemaFile]) -> String {
         var code = CodeWriter()
         code.line("// Written by wire-generator from the schemas in Definitions/.")
@@ -15,7 +15,7 @@ extension SwiftRenderer {
         return code.text
     }
 
-    /// `enum MetadataRecord`: one case for each record type of the metadata log.
+    /// Generates `enum MetadataRecord`, with one case per record type of the metadata log.
     public static func metadataRecord(_ files: [SchemaFile]) -> String {
         let records = files.flatMap(\.messages).filter { $0.kind == .metadata }
             .sorted { ($0.key ?? 0) < ($1.key ?? 0) }

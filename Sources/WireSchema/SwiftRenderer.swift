@@ -1,6 +1,6 @@
-/// Renders whole files of Swift from schemas.
+/// The generator of complete Swift source files from schemas.
 public enum SwiftRenderer {
-    /// The types of one schema file.
+    /// Generates the types of one schema file.
     public static func messages(of file: SchemaFile) -> String {
         var code = header()
         code.line("public import Bytes")
@@ -36,7 +36,7 @@ public enum SwiftRenderer {
         }
     }
 
-    /// `extension ApiKey`: a constant and the facts of each API, ascending by key.
+    /// Generates an `ApiKey` extension with a constant and a `Facts` entry for each API, sorted by key.
     public static func apiKeys(_ files: [SchemaFile]) -> String {
         let apis = files.compactMap { file in file.api.map { ($0, file.messages) } }
             .sorted { $0.0.key < $1.0.key }
@@ -70,7 +70,7 @@ public enum SwiftRenderer {
         return code.text
     }
 
-    /// Lists of all message types, for tests and documents.
+    /// Generates `MessageCatalogue`, the lists of all request and response types for tests and documentation.
     public static func messageCatalogue(_ files: [SchemaFile]) -> String {
         let messages = files.sorted { ($0.api?.key ?? 0) < ($1.api?.key ?? 0) }.flatMap(\.messages)
         var code = header()

@@ -1,4 +1,4 @@
-/// The words of one line, taken from the left.
+/// A left-to-right cursor over the tokens of one schema line.
 struct Words {
     private var rest: ArraySlice<Substring>
     private let location: SourceLocation
@@ -17,7 +17,7 @@ struct Words {
         return word
     }
 
-    /// Takes the next word if it is `word`.
+    /// Consumes the next token if it equals `word`.
     mutating func take(_ word: String) -> Bool {
         guard let first = rest.first, first == word else { return false }
         rest.removeFirst()
@@ -50,7 +50,7 @@ struct Words {
         return number
     }
 
-    /// `v3`, `v0-4` or `v3+`, if that is what comes next. An open range ends where `outer` ends.
+    /// Parses a version range (`v3`, `v0-4` or `v3+`) if one comes next. An open range ends where `outer` ends.
     mutating func versions(within outer: VersionRange?) throws(SchemaError) -> VersionRange? {
         guard let word = rest.first, word.first == "v" else { return nil }
         rest.removeFirst()
@@ -76,7 +76,7 @@ struct Words {
         return range
     }
 
-    /// `v9+` after `flexible`: a version, with no end by nature.
+    /// Parses the open range after `flexible`, such as `v9+`, and returns its first version.
     mutating func flexibleVersion() throws(SchemaError) -> Int16 {
         let word = try next("the first flexible version")
         guard word.hasPrefix("v"), word.hasSuffix("+"),

@@ -9,12 +9,12 @@ internal import Synchronization
 internal import Telemetry
 internal import Tools
 
-/// `martlet server-start FILE [--override k=v]…`: a node in the foreground, until SIGTERM or Ctrl-C.
+/// The `martlet server-start FILE [--override k=v]…` command. It runs a node in the foreground until SIGTERM or Ctrl-C.
 enum ServerStart {
     static let usage =
         "usage: martlet server-start server.properties [--override property=value]..."
 
-    /// Answers with the exit code.
+    /// Runs the node and returns the process exit code.
     static func run(_ words: [String]) -> Int32 {
         guard let properties = properties(words) else { return 1 }
         let configuration: NodeConfiguration
@@ -124,10 +124,10 @@ enum ServerStart {
         return Self.status.withLock { $0 ?? 1 }
     }
 
-    /// How the process ends: the first to say so decides.
+    /// The exit code of the process. The first code that is set wins.
     private static let status = Mutex<Int32?>(nil)
 
-    /// - Parameter startTime: when this process began to run, in seconds since 1970.
+    /// - Parameter startTime: The process start time in seconds since the Unix epoch.
     private static func facts(since startTime: Double) -> ProcessFacts? {
         do {
             let facts = try HostProcess.facts()

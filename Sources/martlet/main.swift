@@ -1,5 +1,5 @@
-// The door: arguments in, wiring, exit code out. A node runs on its own loops; Swift's executors serve the
-// tools only.
+// The entry point of the `martlet` executable. It dispatches the command line to the server or to a tool. A node runs
+// on its own event loops, and only the tools use Swift concurrency.
 
 internal import Platform
 internal import Tools

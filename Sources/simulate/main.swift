@@ -1,11 +1,11 @@
-// The door of the simulator: which seeds, one line for each. A seed's number is written before it is played, so that
-// one which traps or never ends is known; `HostProcess.endAfter` ends it.
+// The simulator's executable. It runs the requested seeds and prints one line for each. The seed is printed before it
+// runs, so that a crash or hang can be attributed to it. `HostProcess.endAfter` terminates a seed that hangs.
 
 internal import Bytes
 internal import Platform
 internal import Simulation
 
-/// Wall time that one seed may take, in a debug build on a slow machine too.
+/// The wall-clock limit per seed in seconds. It allows for a debug build on a slow machine.
 let secondsMax: UInt32 = 300
 
 func say(_ text: String) {

@@ -1,15 +1,14 @@
 // wire-generator KIND OUTPUT-DIRECTORY FILE...
 //
-// Reads .schema files and writes Swift, one file for each and one for what spans them. KIND is
-// `messages` (requests and responses), `records`, or `keys` (headers, and the table of API keys of
-// all other files). An output that would not change is not touched, so that nothing is compiled
-// again for it.
+// Generates Swift from .schema files: one file per schema, plus files that cover all of them. KIND is `messages`
+// (requests and responses), `records`, or `keys` (the headers, and the API key table derived from the other input
+// files). Unchanged outputs are not rewritten, which avoids recompiling them.
 
 internal import FoundationEssentials
 internal import Glibc
 internal import WireSchema
 
-/// Ends the run with a line that SwiftPM shows as an error of the build.
+/// Prints `text` and exits with a failure, which SwiftPM reports as a build error.
 func fail(_ text: String) -> Never {
     print(text)
     exit(1)

@@ -5,9 +5,9 @@ import Wire
 
 @testable import Broker
 
-@Suite("What access rules are asked about")
+@Suite("ACL checks and client addresses")
 struct AccessGateTests {
-    @Test func `every API that is served has a gate, and no other`() {
+    @Test func `exactly the APIs that the broker serves have an authorization check`() {
         let served = Set(APITable.served.entries.map(\.key))
         #expect(served == Set(AccessGate.all.keys))
     }
@@ -20,7 +20,7 @@ struct AccessGateTests {
             ("[2001:db8::]:1", "2001:db8:0:0:0:0:0:0"),
             ("[1:2:3:4:5:6:7:8]:1", "1:2:3:4:5:6:7:8"), ("[::]:1", "0:0:0:0:0:0:0:0"),
         ])
-    func `an address is written as rules name it, and survives the way to the controller`(
+    func `a client address is formatted as an ACL host and round-trips through its byte form`(
         peer: String, host: Identifier
     ) {
         #expect(PeerAddress.ruleHost(of: peer) == host)
@@ -28,7 +28,7 @@ struct AccessGateTests {
     }
 
     @Test(arguments: ["", "nowhere", "nowhere:1", "[1:2:3]:1", "1.2.3:4", "[1:2:3:4:5:6:7:8:9]:1"])
-    func `what is no address is sent as none`(peer: String) {
+    func `an invalid client address is encoded as empty bytes`(peer: String) {
         #expect(PeerAddress.bytes(of: peer) == .empty)
     }
 }

@@ -8,10 +8,12 @@ import WireMessages
 @testable import Broker
 @testable import Raft
 
-@Suite("Answers that clients can take")
+@Suite("Version-dependent responses")
 struct AnswerVersionTests {
     @Test(arguments: DescribeQuorumResponse.validVersions)
-    func `the quorum is described in every version`(version: Int16) throws {
+    func `DescribeQuorum encodes in every version, with directory IDs from v2`(version: Int16)
+        throws
+    {
         let key = ReplicaKey(BrokerID(1), DirectoryID(UUID(high: 7, low: 9)))
         let replica = QuorumDescription.Replica(
             key: key, logEnd: Offset(12), lastFetch: .none, lastCaughtUp: .none)
@@ -28,12 +30,13 @@ struct AnswerVersionTests {
     }
 
     @Test(arguments: TxnOffsetCommitRequest.validVersions)
-    func `a producer that would give up is not told that a coordinator loads`(version: Int16) {
+    func `TxnOffsetCommit before v2 reports a loading coordinator as not available`(version: Int16)
+    {
         let told = TxnOffsetCommitHandler.told(.coordinatorLoadInProgress, to: version)
         #expect(told == (version < 2 ? .coordinatorNotAvailable : .coordinatorLoadInProgress))
     }
 
-    @Test func `members do not hear that their coordinator loads`() {
+    @Test func `Heartbeat and SyncGroup never return COORDINATOR_LOAD_IN_PROGRESS`() {
         #expect(HeartbeatHandler.told(.coordinatorLoadInProgress) == .none)
         #expect(SyncGroupHandler.told(.coordinatorLoadInProgress) == .rebalanceInProgress)
         for error in [ErrorCode.none, .notCoordinator] {
@@ -46,7 +49,9 @@ struct AnswerVersionTests {
         arguments: [
             (-1, 0), (-2, 0), (-3, 7), (-4, 8), (-5, 9), (-6, 11), (-7, nil), (-99, nil), (0, 0),
         ] as [(Int64, Int16?)])
-    func `a special position has a first version`(timestamp: Int64, version: Int16?) {
+    func `each special ListOffsets timestamp has a minimum request version`(
+        timestamp: Int64, version: Int16?
+    ) {
         #expect(ListOffsetsHandler.Position.firstVersion(of: timestamp) == version)
     }
 }

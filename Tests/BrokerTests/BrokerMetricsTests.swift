@@ -12,7 +12,7 @@ import Wire
 
 @testable import Broker
 
-@Suite("A broker's metrics")
+@Suite("Broker metrics")
 struct BrokerMetricsTests {
     private let loop = VirtualLoop()
     private let node: Node
@@ -36,7 +36,7 @@ struct BrokerMetricsTests {
         Exposition.render(node.metrics.snapshot(at: loop.now)).utf8 ?? ""
     }
 
-    /// A partition led here with its one replica in sync, and another that may be added just now.
+    /// Leads a partition with replicas 1 and 2 and ISR [1]. If `isAdding`, a reassignment is adding replica 2.
     private func lead(isAdding: Bool) throws {
         var (topic, partition) = (TopicRecord(), PartitionRecord())
         topic.name = "orders"
@@ -61,13 +61,15 @@ struct BrokerMetricsTests {
     }
 
     @Test(arguments: [true, false])
-    func `do not miss a replica that is only being added`(isAdding: Bool) throws {
+    func `a replica that a reassignment is adding does not count as under-replicated`(
+        isAdding: Bool
+    ) throws {
         try lead(isAdding: isAdding)
         PartitionGauges(registry: node.metrics).count(shard)
         #expect(text().contains("underreplicatedpartitions \(isAdding ? 0 : 1)\n"))
     }
 
-    @Test func `do not outlive a topic`() {
+    @Test func `the metrics of a topic are removed when the topic is deleted`() {
         shard.metrics.appended(topic: "orders", bytes: 100, records: 1)
         shard.metrics.appended(topic: "events", bytes: 100, records: 1)
         #expect(text().contains("topic=\"orders\""))
@@ -76,7 +78,7 @@ struct BrokerMetricsTests {
         #expect(text().contains("topic=\"events\""))
     }
 
-    @Test func `tell the size of each log that is here`() throws {
+    @Test func `the log size gauge exists only while the broker hosts the partition`() throws {
         try lead(isAdding: false)
         let gauges = PartitionGauges(registry: node.metrics)
         gauges.count(shard)
@@ -86,7 +88,7 @@ struct BrokerMetricsTests {
         #expect(!text().contains("kafka_log_log_size"))
     }
 
-    @Test func `tell the dirtiest log of all directories`() {
+    @Test func `the cleaner gauges report the maximum over all log directories`() {
         var metrics = CleanerMetrics(registry: node.metrics, directories: directories)
         metrics.looked(in: directories[0].id, dirtiest: 0.9, longest: .seconds(7), uncleanable: 2)
         metrics.looked(in: directories[1].id, dirtiest: 0.1, longest: .zero, uncleanable: 0)
@@ -97,7 +99,7 @@ struct BrokerMetricsTests {
         #expect(text().contains("max_dirty_percent 10\n"))
     }
 
-    @Test func `count fetches together, and those of followers and consumers apart`() {
+    @Test func `Fetch requests are counted in total and separately for followers and consumers`() {
         let metrics = node.metrics
         let requests = NetworkMetrics(registry: metrics)
         for isFollower in [true, true, false] {
@@ -114,7 +116,7 @@ struct BrokerMetricsTests {
         #expect(text().contains("requests_total{request=\"Produce\",version=\"12\"} 1\n"))
     }
 
-    @Test func `count what failed among all, and what has expired by its kind`() {
+    @Test func `request totals include failures, and expirations are counted by type`() {
         let metrics = ShardMetrics(registry: node.metrics, shard: 0)
         metrics.appended(topic: "orders", bytes: 10, records: 1)
         metrics.produceFailed(topic: "orders")
@@ -132,7 +134,7 @@ struct BrokerMetricsTests {
         ] { #expect(text().contains(line + "\n")) }
     }
 
-    @Test func `tell a fetch that fails here from one that asks wrongly`() {
+    @Test func `CORRUPT_MESSAGE counts as a failed fetch but NOT_LEADER_OR_FOLLOWER does not`() {
         #expect(FetchAnswer.failure(.corruptMessage).isFailure)
         #expect(!FetchAnswer.failure(.notLeaderOrFollower).isFailure)
         #expect(!FetchAnswer().isFailure)

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Broker
 
-@Suite("The log directories of a node")
+@Suite("Replica placement in log directories")
 struct BrokerStorageTests {
     private let storage: BrokerStorage
 
@@ -22,11 +22,11 @@ struct BrokerStorageTests {
         (0..<count).compactMap { _ in storage.place()?.path }
     }
 
-    @Test func `take new replicas in turn`() {
+    @Test func `new replicas are placed round-robin across empty log directories`() {
         #expect(place(5) == ["/a", "/b", "/c", "/a", "/b"])
     }
 
-    @Test func `take the next where there are fewest`() {
+    @Test func `a new replica is placed in the log directory with the fewest replicas`() {
         for _ in 0..<3 { storage.took(storage.directories[0]) }
         storage.took(storage.directories[1])
         #expect(place(6) == ["/c", "/b", "/c", "/b", "/c", "/a"])
@@ -45,7 +45,7 @@ struct BrokerStorageTests {
         #expect(storage.place(name)?.path == "/b")
     }
 
-    @Test func `take none once they have failed`() {
+    @Test func `no replica is placed in a failed log directory`() {
         #expect(storage.directories[1].fail())
         #expect(place(3) == ["/a", "/c", "/a"])
         #expect(storage.directory(storage.directories[1].id) == nil)
@@ -53,7 +53,8 @@ struct BrokerStorageTests {
         #expect(storage.place() == nil)
     }
 
-    @Test func `know whose rows are gone, however many logs go later`() {
+    @Test func `a removed log's checkpoint entries are cleared only by a write that starts later`()
+    {
         let directory = storage.directories[0]
         let (first, next) = (TopicPartition("first", 0), TopicPartition("next", 0))
         let before = directory.checkpointsBegin()
@@ -68,7 +69,7 @@ struct BrokerStorageTests {
         #expect(!directory.mayInherit(first) && directory.mayInherit(next))
     }
 
-    @Test func `count every replica that leaves`() async {
+    @Test func `releasing a replica from an empty log directory traps`() async {
         await #expect(processExitsWith: .failure) {
             let storage = BrokerStorageTests().storage
             storage.released(storage.directories[0])

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("The log cleaner's memory limit")
 struct CleaningMemoryLimitTests {
-    @Test func `may be set to the smallest integer while a compaction is running`() {
+    @Test func `the cleaner memory limit may be set to Int.min while a compaction is running`() {
         let memory = CleaningMemory()
         #expect(memory.take(1 << 20, of: 8 << 20) == 1 << 20)
         #expect(memory.take(1 << 20, of: .min) == nil)

@@ -8,7 +8,7 @@ import WireMessages
 
 @testable import Broker
 
-@Suite("Without room for requests, a connection")
+@Suite("Connections when the request memory budget is exhausted")
 struct ClientConnectionTests {
     private final class Line: Connection {
         let loop: any Loop
@@ -39,7 +39,8 @@ struct ClientConnectionTests {
         return frame(fetch, 12)
     }()
 
-    /// Whether more is read once these have come, one by one.
+    /// Delivers `frames` one at a time with the request budget exhausted, and returns whether the broker still reads
+    /// from the connection.
     private func isRead(after frames: [SharedBytes], _ rules: Authorizer? = nil) throws -> Bool {
         let loop = ManualLoop()
         let node = try Node(on: loop)
@@ -61,20 +62,22 @@ struct ClientConnectionTests {
             followersFetch, frame(AddPartitionsToTxnRequest(), 5),
             frame(WriteTxnMarkersRequest(), 1),
         ])
-    func `is read if it is another node's, which asks first what is spoken`(
+    func `an inter-broker connection is still read when request memory is exhausted`(
         request: SharedBytes
     ) throws {
         #expect(try isRead(after: [Self.question, request, Self.consumersFetch]))
     }
 
-    @Test func `of a client is not read`() throws {
+    @Test func `a client connection is not read when request memory is exhausted`() throws {
         #expect(try !isRead(after: [Self.clientsQuestion]))
         #expect(try isRead(after: [Self.question, Self.question]))
         #expect(try !isRead(after: [Self.question, Self.consumersFetch]))
         #expect(try !isRead(after: [Self.consumersFetch]))
     }
 
-    @Test func `of a client is not read where access rules know that it is no node`() throws {
+    @Test func `a connection without ClusterAction is not read when request memory is exhausted`()
+        throws
+    {
         let rule = AccessRule(
             .deny, "User:ANONYMOUS", .clusterAction, on: .cluster, AccessResourceKind.clusterName)
         #expect(
@@ -84,13 +87,13 @@ struct ClientConnectionTests {
     }
 }
 
-@Suite("A connection that brings much at once")
+@Suite("Connection backpressure")
 struct BusyConnectionTests {
     private final class Line: Connection {
         let loop: any Loop
         let peer = "10.0.0.7:4711"
         var unsentByteCount = 0
-        /// What each answer leaves unsent.
+        /// The number of bytes that each response adds to `unsentByteCount`.
         var unsentEach = 0
         private(set) var isReading = true
         private(set) var isClosed = false
@@ -122,7 +125,7 @@ struct BusyConnectionTests {
         return (line, ClientConnection(server: server, connection: line))
     }
 
-    @Test func `is answered no further than it takes the answers`() throws {
+    @Test func `request processing pauses while too many response bytes are unsent`() throws {
         let (line, connection) = connect()
         line.unsentEach = ClientConnection.unsentMax / 2
         let question = try encodeRequest(
@@ -140,8 +143,9 @@ struct BusyConnectionTests {
         #expect(line.isReading)
     }
 
-    /// Else three strangers who never end what they begin would fill the node's memory.
-    @Test func `waits with a large frame while others are on their way`() {
+    /// Without this limit, a few unauthenticated clients that never finish their frames could exhaust the node's
+    /// memory.
+    @Test func `a large frame is not read while other partial frames use up the memory budget`() {
         let budget = node.arrivalBudget
         let (first, holder) = connect()
         holder.began(frameOf: budget.limit, on: first)
@@ -156,7 +160,7 @@ struct BusyConnectionTests {
         #expect(budget.used == 0)
     }
 
-    @Test func `is closed if it takes too long with a frame for which others wait`() {
+    @Test func `a connection is closed if its partial frame blocks other connections too long`() {
         let (first, holder) = connect()
         holder.began(frameOf: node.arrivalBudget.limit, on: first)
         let (second, waiter) = connect()

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Broker
 
-@Suite("A client's quota")
+@Suite("Client quotas")
 struct ClientQuotasTests {
     private let quotas = ClientQuotas()
 
@@ -21,40 +21,40 @@ struct ClientQuotasTests {
         quotas.take(bytes, of: key(client), rate: 1000, seconds: 10, at: at(time))
     }
 
-    @Test func `lets through what was saved up, and has the client wait for the rest`() {
+    @Test func `a byte-rate quota allows a burst and throttles the excess`() {
         #expect(take(10_000, at: 0) == .zero)
         #expect(take(500, at: 0) == .milliseconds(500))
         #expect(take(500, at: 500) == .milliseconds(500))
-        // Nobody else is held up.
+        // Other clients are not throttled.
         #expect(take(10_000, "b", at: 500) == .zero)
-        // No more than the windows hold is saved up.
+        // Unused quota accumulates only up to the total length of the quota windows.
         #expect(take(10_001, at: 3_600_000) == .milliseconds(1))
     }
 
     @Test(arguments: [1e-16, 1e-300, Double.leastNonzeroMagnitude])
-    func `limits the throttle time of a tiny rate to what a response can carry`(rate: Double) {
+    func `the throttle time for a tiny rate is capped at Int32.max milliseconds`(rate: Double) {
         let throttle = quotas.take(1, of: key("a"), rate: rate, seconds: 10, at: at(0))
         #expect(throttle == .milliseconds(Int32.max))
     }
 
-    @Test func `counts connections one by one`() {
+    @Test func `the connection rate quota rejects connections above the rate`() {
         let address = ClientQuotas.Key(limit: .connectionCreationRate, address: "10.0.0.1")
         func mayConnect(_ time: Int64) -> Bool {
             quotas.takeOne(of: address, rate: 2, seconds: 1, at: at(time))
         }
         #expect(mayConnect(0) && mayConnect(0) && !mayConnect(0) && !mayConnect(400))
-        // What was refused costs nothing.
+        // Rejected connections do not consume quota.
         #expect(mayConnect(500) && !mayConnect(500))
     }
 
-    @Test func `of partitions refuses who knows of it, and has others pause`() {
+    @Test func `an exceeded mutation quota rejects in strict mode and only throttles otherwise`() {
         func quota(isStrict: Bool, at time: Int64) -> MutationQuota? {
             MutationQuota(
                 quotas, QuotaShare(user: "ann", clientID: nil), rate: 2, seconds: 10,
                 isStrict: isStrict, at: at(time))
         }
         let new = quota(isStrict: true, at: 0)
-        // The last one may go too far, or large topics could never be made.
+        // The last accepted mutation may exceed the quota. Otherwise a large topic could never be created.
         #expect(new.allows(15) && new.allows(9) && !new.allows(1))
         #expect(new.throttleTimeMs == 2_000)
         let old = quota(isStrict: false, at: 1_000)
@@ -65,7 +65,7 @@ struct ClientQuotasTests {
         #expect(none.allows(.max) && none.throttleTimeMs == 0)
     }
 
-    @Test func `of connections is another for some addresses`() {
+    @Test func `max.connections.per.ip.overrides sets the connection limit of an address`() {
         let limit = ConnectionLimit(
             BrokerSettings(fromFile: [
                 "max.connections": "4", "max.connections.per.ip": "0",
@@ -77,7 +77,9 @@ struct ClientQuotasTests {
         #expect(limit.admit("10.0.0.1"))
     }
 
-    @Test func `of connections is not about listeners that only nodes use`() throws {
+    @Test func `connection limits exempt the controller and dedicated inter-broker listeners`()
+        throws
+    {
         func isLimited(_ name: String, _ kind: ListenerKind, _ settings: [String]) throws -> Bool {
             let node = try Node(on: ManualLoop(), settings)
             return node.configuration.limitsConnections(to: .init(name: name, kind: kind))
@@ -94,7 +96,7 @@ struct ClientQuotasTests {
         #expect(try !isLimited("INTERNAL", .broker, two))
     }
 
-    @Test func `forgets clients that have theirs back`() {
+    @Test func `the quota state of a client is removed once its quota has refilled`() {
         for number in 0..<5_000 {
             _ = take(1, "client \(number)", at: Int64(number) * 10)
         }

@@ -8,7 +8,7 @@ import Testing
 
 @testable import Broker
 
-@Suite("An orderly stop")
+@Suite("Closing logs on clean shutdown")
 struct ClosingLogsTests {
     private static let count: Int32 = 20
 
@@ -18,7 +18,7 @@ struct ClosingLogsTests {
     private let directory: LogDirectory
     private let upkeep: Upkeep
 
-    /// A broker with many logs of one record each, none of which is durable.
+    /// Creates a broker with `count` logs, each holding one record that is not synced.
     init() throws {
         let node = try Node(on: loop)
         disk = try #require(node.world.fileSystem as? MemoryFileSystem)
@@ -54,8 +54,8 @@ struct ClosingLogsTests {
         #expect(hasEnded)
     }
 
-    /// Thousands of logs that wait for the disk one by one take longer than a process is given to end.
-    @Test func `has the logs synced together`() {
+    /// Syncing thousands of logs one at a time would exceed the time that a process is given to shut down.
+    @Test func `a clean shutdown syncs all logs through the flusher, not on the event loop`() {
         let alone = Atomic(0)
         disk.whenSyncing = { [flusher] in
             if !flusher.isWorking { alone.add(1, ordering: .relaxed) }
@@ -65,7 +65,7 @@ struct ClosingLogsTests {
         #expect(count == 0)
     }
 
-    @Test func `leaves its mark when everything is on the disk`() throws {
+    @Test func `the clean shutdown marker is written once all logs are durable`() throws {
         stop()
         disk.crash()
         let contents = try directory.takeContents()
@@ -79,7 +79,7 @@ struct ClosingLogsTests {
         }
     }
 
-    @Test func `leaves no mark if a log was not synced`() throws {
+    @Test func `no clean shutdown marker is written if a log fails to sync`() throws {
         disk.fault = { operation, path in
             operation == "sync" && path.hasSuffix("orders-7/00000000000000000000.log")
                 ? .failed : nil

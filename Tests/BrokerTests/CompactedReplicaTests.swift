@@ -10,7 +10,7 @@ import Testing
 
 @testable import Broker
 
-/// A leader of one compacted log, on a loop and disks in memory, with two log directories.
+/// The leader of one compacted partition, with a virtual event loop and two in-memory log directories.
 private struct CompactedReplica {
     let loop = VirtualLoop()
     let disk: MemoryFileSystem
@@ -19,7 +19,7 @@ private struct CompactedReplica {
     let partition: Partition
     static let path = "/data/orders-0/00000000000000000000.log"
 
-    /// Four segments with a deleted key, everything on the disk.
+    /// Creates a log of four synced segments that contains a deleted key.
     init(_ settings: [String] = []) throws {
         let all = [
             "log.cleanup.policy=compact", "log.segment.bytes=1048576",
@@ -78,7 +78,8 @@ private struct CompactedReplica {
         _ = try log.append(&batch, epoch: 0, now: loop.wallTime)
     }
 
-    /// What a reader finds of the key that was deleted: nil where there is nothing, or a tombstone last.
+    /// Returns the last value that a consumer reads for the deleted key, or nil if the key is absent or ends in a
+    /// tombstone.
     func deleted() throws -> String? {
         var (offset, found) = (partition.log.logStartOffset, String?.none)
         while offset < partition.log.logEndOffset {
@@ -102,10 +103,10 @@ private struct CompactedReplica {
     }
 }
 
-@Suite("A compacted replica")
+@Suite("Log compaction on a replica")
 struct CompactedReplicaTests {
-    /// Else the copy would have the value, and the log no tombstone any more.
-    @Test func `is not compacted while it is copied into another directory`() throws {
+    /// Otherwise the copy could keep the deleted value after compaction removed the tombstone from the source log.
+    @Test func `a log is not compacted while it is copied to another log directory`() throws {
         let replica = try CompactedReplica([
             "replica.alter.log.dirs.io.max.bytes.per.second=100000"
         ])
@@ -121,8 +122,8 @@ struct CompactedReplicaTests {
         #expect(try replica.deleted() == nil)
     }
 
-    /// A restart would take missing offsets for damage, and cut the log there.
-    @Test func `is not compacted above the recovery point that is in its file`() throws {
+    /// Recovery after a restart would treat the offset gaps as corruption and truncate the log there.
+    @Test func `a log is not compacted above its checkpointed recovery point`() throws {
         let replica = try CompactedReplica()
         let (shard, log) = (replica.shard, replica.partition.log)
         log.recoveryPointWritten(.zero)
@@ -137,8 +138,8 @@ struct CompactedReplicaTests {
         #expect(log.cleanedUpTo > .zero)
     }
 
-    /// The next compaction may begin at once, and nothing goes while one is under way.
-    @Test func `loses what retention does not keep when it was compacted`() throws {
+    /// Retention cannot delete segments during a compaction, and the next compaction may start immediately.
+    @Test func `retention is applied to a log as soon as its compaction finishes`() throws {
         let replica = try CompactedReplica([
             "log.cleanup.policy=compact,delete", "log.retention.bytes=1",
         ])
@@ -147,7 +148,7 @@ struct CompactedReplicaTests {
         #expect(replica.partition.log.logStartOffset > .zero)
     }
 
-    @Test func `gives up a compaction that is under way when a copy begins`() throws {
+    @Test func `a running compaction is aborted when a log directory move starts`() throws {
         let replica = try CompactedReplica([
             "replica.alter.log.dirs.io.max.bytes.per.second=100000",
             "log.cleaner.io.max.bytes.per.second=1000000",
@@ -163,7 +164,8 @@ struct CompactedReplicaTests {
         #expect(replica.disk.names("/data/orders-0").allSatisfy { !$0.hasSuffix(".cleaned") })
     }
 
-    @Test func `is compacted again when its damage is gone, and looked at before`() throws {
+    @Test func `a corrupt log is marked uncleanable and is compacted after it is repaired`() throws
+    {
         let replica = try CompactedReplica()
         let name = "uncleanable_partitions_count{logDirectory=\"/data\"}"
         let whole = try #require(replica.disk.contents(CompactedReplica.path))
@@ -174,7 +176,7 @@ struct CompactedReplicaTests {
         replica.loop.run(.seconds(10))
         #expect(replica.partition.log.cleanedUpTo == .zero)
         #expect(replica.metrics().contains("\(name) 1\n"))
-        // Nobody else has it.
+        // No other replica exists to repair the corrupt range from.
         #expect(replica.partition.holes.map(\.isLeft) == [true])
         replica.disk.write(whole, to: CompactedReplica.path)
         replica.shard.damageEnded(in: replica.partition.key)
@@ -184,9 +186,9 @@ struct CompactedReplicaTests {
     }
 }
 
-@Suite("The memory of all compactions")
+@Suite("Log cleaner memory")
 struct CleaningMemoryTests {
-    @Test func `is shared by those that are under way, as they need it`() {
+    @Test func `concurrent compactions share the cleaner memory according to their needs`() {
         let (memory, mebibyte) = (CleaningMemory(), 1 << 20)
         #expect(memory.take(1000, of: 16 * mebibyte) == 1000)
         memory.giveBack(1000)
@@ -200,7 +202,7 @@ struct CleaningMemoryTests {
         #expect(memory.take(3 * mebibyte, of: 16 * mebibyte) == 3 * mebibyte)
     }
 
-    @Test func `lets one begin however little there is`() {
+    @Test func `one compaction can start however small the cleaner memory limit is`() {
         #expect(CleaningMemory().take(1 << 20, of: 1000) == 1000)
     }
 }

@@ -6,11 +6,13 @@ import WireMessages
 
 @testable import Broker
 
-@Suite("A follower whose log was cut")
+@Suite("Follower fetches after truncation")
 struct CutReplicaTests {
-    /// Seed 465: the leader answered at once for as long as its session had the partition, and nobody told the fetcher
-    /// of the end.
-    @Test func `leaves its session while it is held, and comes back however that ends`() throws {
+    /// Regression test for simulation seed 465. The leader responded immediately for as long as the partition was in
+    /// the fetch session, and the fetcher was not notified when the pause ended.
+    @Test func `a partition paused after truncation leaves the fetch session and then rejoins`()
+        throws
+    {
         let replica = try VirtualReplica(3)
         replica.lead(by: 2, in: 1)
         let fetcher = try #require(replica.shard.fetchers.values.first)
@@ -25,8 +27,9 @@ struct CutReplicaTests {
         #expect(fetcher.nextRequest().topics.flatMap(\.partitions).map(\.fetchOffset) == [2])
     }
 
-    /// Seed 6003: the leader went on sending a near reader to it for what it had given up.
-    @Test func `tells its leader where it begins after retention, though nothing is written`()
+    /// Regression test for simulation seed 6003. The leader kept redirecting a consumer to this follower for offsets
+    /// that the follower had deleted.
+    @Test func `an idle follower reports its new log start offset to the leader after retention`()
         throws
     {
         let replica = try VirtualReplica(3, ["log.retention.bytes=0"])
@@ -44,9 +47,9 @@ struct CutReplicaTests {
         #expect(start > 0 && told() == [start.rawValue])
     }
 
-    /// Seed 423.
+    /// Regression test for simulation seed 423.
     @Test(arguments: [true, false])
-    func `fetches on when that is on the disk, if its topic asks for the disk`(
+    func `with log.flush.before.ack, a follower fetches only after its truncation is synced`(
         isDurable: Bool
     ) throws {
         let replica = try VirtualReplica(3, ["log.flush.before.ack=\(isDurable)"])

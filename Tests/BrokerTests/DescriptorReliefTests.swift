@@ -8,7 +8,7 @@ import Testing
 
 @testable import Broker
 
-@Suite("Descriptors that are scarce")
+@Suite("File descriptor exhaustion")
 struct DescriptorReliefTests {
     private let replica: VirtualReplica
     private var log: PartitionLog { replica.partition.log }
@@ -37,11 +37,13 @@ struct DescriptorReliefTests {
         (0, DescriptorSupply.ample), (16_249, .ample), (16_250, .low), (17_500, .noneForClients),
         (18_125, .noneForConnections), (18_750, .spent), (30_000, .spent),
     ])
-    func `come in stages`(inUse: Int, supply: DescriptorSupply) {
+    func `the descriptor supply level follows the number of descriptors in use`(
+        inUse: Int, supply: DescriptorSupply
+    ) {
         #expect(DescriptorSupply(inUse: inUse, limit: 20_000) == supply)
     }
 
-    @Test func `bring the checkpoint forward, once a second`() throws {
+    @Test func `low file descriptors trigger an early checkpoint at most once per second`() throws {
         #expect(try produce() == .none)
         replica.loop.run(.milliseconds(10))
         #expect(log.recoveryPoint == 1)
@@ -56,7 +58,8 @@ struct DescriptorReliefTests {
         #expect(log.recoveryPoint == 5)
     }
 
-    @Test func `have clients come back while they are spent, but not who waits at the end`() throws
+    @Test func `with no descriptors left, requests fail retriably except fetches at the log end`()
+        throws
     {
         replica.disk.descriptorSupply = .spent
         #expect(try produce() == .kafkaStorageError)
@@ -68,7 +71,7 @@ struct DescriptorReliefTests {
         #expect(!fetch(from: 0).records.isEmpty)
     }
 
-    @Test func `have retention wait while they are spent`() throws {
+    @Test func `retention is deferred while file descriptors are exhausted`() throws {
         try log.roll(now: 0)
         try log.advanceLogStart(to: 1)
         let path = "/data/orders-0/00000000000000000000.log"
@@ -81,7 +84,7 @@ struct DescriptorReliefTests {
         #expect(!replica.disk.exists(path))
     }
 
-    @Test func `are not taken from a file that waits for its sync`() throws {
+    @Test func `releasing descriptors keeps a file open if it still needs a sync`() throws {
         #expect(try produce() == .none)
         log.releaseFiles()
         let ticket = try #require(log.prepareFlush())

@@ -6,10 +6,10 @@ import Testing
 
 @testable import Broker
 
-@Suite("Room kept for the metadata log")
+@Suite("Disk space reserve for the metadata log")
 struct DiskReserveTests {
     private final class Calls: @unchecked Sendable {
-        // SAFETY of the marker: a test runs on one thread.
+        // SAFETY: each test runs on a single thread.
         var count = 0
     }
 
@@ -23,7 +23,7 @@ struct DiskReserveTests {
         return try DiskReserve(in: "/data", on: system) { calls.count += 1 }
     }
 
-    @Test func `is given up for the first write that finds none, and the write is done again`()
+    @Test func `the first write to a full disk releases the disk reserve and is retried`()
         throws
     {
         let system = MemoryFileSystem()
@@ -46,7 +46,7 @@ struct DiskReserveTests {
         #expect(calls.count == 1)
     }
 
-    @Test func `is left alone by any other failure`() throws {
+    @Test func `errors other than a full disk do not release the disk reserve`() throws {
         let reserve = try make(MemoryFileSystem())
         try reserve.take()
         #expect(throws: LogError.closed) {
@@ -55,7 +55,8 @@ struct DiskReserveTests {
         #expect(reserve.isHeld)
     }
 
-    @Test func `is a part of what is free, and keeps its size over a restart`() throws {
+    @Test func `the disk reserve is a fraction of free space and keeps its size on restart`() throws
+    {
         let system = MemoryFileSystem()
         system.free = 64 << 20
         let first = try make(system)
@@ -66,7 +67,7 @@ struct DiskReserveTests {
         #expect(try DiskReserve.size(in: "/data", on: system) == 4 << 20)
     }
 
-    @Test func `must be whole again before a full directory is written to`() throws {
+    @Test func `a full directory accepts writes only after the disk reserve is restored`() throws {
         let system = MemoryFileSystem()
         system.free = 64 << 20
         let handle = LogDirectoryHandle(
@@ -88,7 +89,8 @@ struct DiskReserveTests {
     }
 
     /// Two of three directories share a disk.
-    @Test func `keeps others from writing only where it lies`() throws {
+    @Test func `releasing the disk reserve marks only directories on the same disk as full`() throws
+    {
         let loop = VirtualLoop()
         let node = try Node(on: loop)
         let disk = try #require(node.world.fileSystem as? MemoryFileSystem)

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Broker
 
-@Suite("Requests that come before a coordinator has read its log")
+@Suite("Requests that arrive while a coordinator is loading")
 struct EarlyRequestsTests {
     private final class Told {
         var all: [Int] = []
@@ -21,7 +21,7 @@ struct EarlyRequestsTests {
         requests.add { [told] in told.all.append(number) }
     }
 
-    @Test func `are answered in their order once it has`() {
+    @Test func `queued requests are processed in order when the coordinator finishes loading`() {
         for number in 1...3 { #expect(add(number)) }
         #expect(told.all == [])
         requests.answer()
@@ -30,7 +30,8 @@ struct EarlyRequestsTests {
         #expect(told.all == [1, 2, 3])
     }
 
-    @Test func `are answered all the same when that takes too long`() {
+    @Test func `queued requests are processed after a timeout if the coordinator is still loading`()
+    {
         #expect(add(1))
         loop.run(EarlyRequests.patience / 2)
         #expect(add(2))
@@ -42,7 +43,7 @@ struct EarlyRequestsTests {
         #expect(told.all == [1, 2, 3])
     }
 
-    @Test func `do not wait when too many do`() {
+    @Test func `a loading coordinator does not queue requests beyond the limit`() {
         for number in 0..<EarlyRequests.waitingMax { #expect(add(number)) }
         #expect(!add(-1))
         requests.answer()

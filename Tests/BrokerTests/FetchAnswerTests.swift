@@ -7,7 +7,7 @@ import Testing
 
 @testable import Broker
 
-@Suite("What a fetch answers of a partition")
+@Suite("Per-partition fetch results")
 struct FetchAnswerTests {
     private func batch(_ count: Int) throws -> SharedBytes {
         var builder = RecordBatchBuilder(RecordBatchBuilder.Options())
@@ -27,8 +27,10 @@ struct FetchAnswerTests {
         return answer.recordBytes
     }
 
-    /// A reader that gets records, but no whole batch, takes it for one that is too large for ever.
-    @Test func `is cut to a limit, or to nothing if not even the first batch fits`() throws {
+    /// A consumer that receives records but no complete batch concludes that the batch is too large ever to be fetched.
+    @Test func `fetched records are cut to the limit, or dropped if the first batch does not fit`()
+        throws
+    {
         let (first, second) = (try batch(1), try batch(9))
         let both = SharedBytes(first.array + second.array)
         #expect(cut([.bytes(both)], to: first.count) == first.count)

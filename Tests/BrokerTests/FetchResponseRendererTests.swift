@@ -8,7 +8,7 @@ import WireMessages
 
 @testable import Broker
 
-@Suite("The fetch answer written around its records")
+@Suite("FetchResponseRenderer")
 struct FetchResponseRendererTests {
     private let topicID = TopicID(UUID(high: 7, low: 9))
 
@@ -73,7 +73,9 @@ struct FetchResponseRendererTests {
     }
 
     @Test(arguments: Int16(4)...18)
-    func `is what the generated message would be`(version: Int16) throws {
+    func `the rendered Fetch response is byte-identical to the generated encoder's output`(
+        version: Int16
+    ) throws {
         let reference: TopicReference = version >= 13 ? .id(topicID) : .name("orders")
         let pieces = try FetchResponseRenderer.render(
             version: version, correlationID: 77, error: .none, sessionID: 42,

@@ -6,7 +6,7 @@ import Testing
 
 @testable import Broker
 
-@Suite("A fetch session")
+@Suite("Fetch sessions")
 struct FetchSessionTests {
     private func target(_ partition: Int32, from offset: Offset = 0) -> FetchTarget {
         FetchTarget(
@@ -20,7 +20,7 @@ struct FetchSessionTests {
         return session
     }
 
-    @Test func `changes what is asked, and forgets`() {
+    @Test func `a fetch session updates and removes partitions`() {
         let it = session(0..<3)
         it.update(target(1, from: 5))
         #expect(it.targets.map(\.fetchOffset) == [0, 5, 0])
@@ -31,14 +31,14 @@ struct FetchSessionTests {
         #expect(it.targets.first { $0.key.partition == 2 }?.fetchOffset == 8)
     }
 
-    @Test func `has nothing left when all is forgotten`() {
+    @Test func `a fetch session is empty after all its partitions are removed`() {
         let it = session(0..<2)
         it.forget(target(0).key)
         it.forget(target(1).key)
         #expect(it.targets.isEmpty && it.order().isEmpty)
     }
 
-    @Test func `gives the next partition its turn after one that was served`() {
+    @Test func `a fetch session rotates its order to start after the last served partition`() {
         let it = session(0..<3)
         #expect(it.order() == [0, 1, 2])
         it.servedLast(0)
@@ -47,7 +47,7 @@ struct FetchSessionTests {
         #expect(it.order() == [0, 1, 2])
     }
 
-    @Test func `remembers what it told of the high watermark, for those who want to know`() {
+    @Test func `a fetch session tracks the high watermark sent to fetchers that report theirs`() {
         let it = session(0..<1)
         var asking = target(1, from: 9)
         asking.knownHighWatermark = 3
@@ -59,17 +59,17 @@ struct FetchSessionTests {
         _ = it.tell(answer, at: 1)
         #expect(it.targets.map(\.knownHighWatermark) == [Offset(.max), 7])
         #expect(!it.targets[1].lacks(answer.highWatermark))
-        // It says that it has not heard: an answer may cross another request.
+        // The fetcher reports the old high watermark again, because a response can cross with its next request.
         it.update(asking)
         answer.tellsHighWatermark = it.targets[1].lacks(answer.highWatermark)
         #expect(it.tell(answer, at: 1) == true)
-        // What lies beyond its own end is of no use to it.
+        // The fetcher has no use for a high watermark beyond its own log end offset.
         asking.knownHighWatermark = 9
         #expect(!asking.lacks(12))
         #expect(!it.targets[0].lacks(12))
     }
 
-    @Test func `tells of another replica to read from, however often`() {
+    @Test func `a preferred read replica is included in every incremental fetch response`() {
         let it = session(0..<1)
         var answer = FetchAnswer()
         answer.preferredReplica = 2
@@ -78,7 +78,7 @@ struct FetchSessionTests {
         #expect(it.tell(answer, at: 0) == true)
     }
 
-    @Test func `tells news once, and everything again after an error`() {
+    @Test func `a fetch session omits an unchanged partition, except after an error`() {
         let it = session(0..<1)
         var answer = FetchAnswer()
         answer.highWatermark = 4
@@ -90,7 +90,7 @@ struct FetchSessionTests {
         #expect(it.tell(answer, at: 0) == true)
     }
 
-    @Test func `counts its epoch around`() {
+    @Test func `the fetch session epoch starts at 1 and increments`() {
         let it = session(0..<1)
         #expect(it.epoch == 1)
         it.advanceEpoch()
@@ -111,7 +111,7 @@ struct FetchSessionTests {
         }
     }
 
-    @Test func `is refused when all slots are taken, unless one is old or a follower asks`() {
+    @Test func `a full session cache evicts only an old session, or to admit a follower`() {
         var cache = FetchSessionCache(slots: 2)
         var next: UInt64 = 0
         func open(_ isFollower: Bool, _ seconds: Int64) -> Int32? {

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Broker
 
-@Suite("Metadata of newer software")
+@Suite("Detection of metadata from a newer version")
 struct FormatCheckTests {
     private func level(_ name: String, _ level: Int16) -> MetadataRecord {
         var record = FeatureLevelRecord()
@@ -14,7 +14,7 @@ struct FormatCheckTests {
         return .featureLevel(record)
     }
 
-    @Test func `is known by the levels that rule the format`() {
+    @Test func `an unsupported metadata.version or kraft.version level is reported as too new`() {
         let newest = MetadataVersion.newest.level
         let name = FeatureName.metadataVersion
         #expect(FormatCheck.newness(of: []) == nil)
@@ -27,7 +27,7 @@ struct FormatCheckTests {
         #expect(FormatCheck.newness(of: FeatureName.kraftVersion, at: 2) != nil)
     }
 
-    @Test func `is not known by what a feature of its own means`() {
+    @Test func `the level of a feature that does not affect the metadata format is ignored`() {
         #expect(FormatCheck.newness(of: [level("streams.version", 9)]) == nil)
     }
 }

@@ -10,7 +10,7 @@ import Testing
 
 @Suite("Group commit")
 struct GroupCommitTests {
-    /// A disk whose syncs end when the test says so.
+    /// A flusher whose syncs complete when the test calls `end`.
     private final class HeldFlusher: Flusher {
         let busySince: Instant? = nil
         private let requests = Mutex<[(paths: [String], end: @Sendable (FileError?) -> Void)]>([])
@@ -53,7 +53,7 @@ struct GroupCommitTests {
         }
     }
 
-    /// A turn of the loop in which these partitions get a record.
+    /// Runs one event loop iteration that appends a record to each of the given partitions.
     private func write(_ indexes: Int...) throws {
         for partition in indexes.map({ partitions[$0] }) {
             try VirtualReplica.append(0, to: partition.log)
@@ -62,7 +62,7 @@ struct GroupCommitTests {
         replica.loop.run(.zero)
     }
 
-    @Test func `asks once for all that a turn has written`() throws {
+    @Test func `all writes of one event loop iteration share one sync request`() throws {
         try write(0, 1, 0)
         #expect(flusher.asked == [["orders-1", "orders-2"]])
         flusher.end(0)
@@ -70,7 +70,7 @@ struct GroupCommitTests {
         #expect(flusher.asked.isEmpty && partitions.map(\.log.durableOffset) == [3, 2])
     }
 
-    @Test func `does not have a partition wait for the sync of another`() throws {
+    @Test func `a partition does not wait for the sync of another partition`() throws {
         try write(0)
         try write(1)
         try #require(flusher.asked == [["orders-1"], ["orders-2"]])
@@ -78,7 +78,7 @@ struct GroupCommitTests {
         #expect(partitions.map(\.log.durableOffset) == [1, 2])
     }
 
-    @Test func `asks once more for all that a partition gets while it is synced`() throws {
+    @Test func `all writes that arrive during a sync share one follow-up sync`() throws {
         for _ in 0..<5 { try write(0) }
         #expect(flusher.asked.count == 1)
         flusher.end(0)

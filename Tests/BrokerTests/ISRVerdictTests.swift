@@ -4,7 +4,7 @@ import WireMessages
 
 @testable import Broker
 
-@Suite("The controller's answer to an ISR change")
+@Suite("Handling of AlterPartition errors")
 struct ISRVerdictTests {
     private func verdict(_ error: ErrorCode) -> ISRVerdict {
         var data = AlterPartitionResponse.PartitionData()
@@ -12,21 +12,21 @@ struct ISRVerdictTests {
         return ISRVerdict(data)
     }
 
-    @Test func `drops the change only where it was certainly not made`() {
+    @Test func `an ISR change is dropped only if the error proves that it was not applied`() {
         #expect(verdict(.ineligibleReplica) == .notMade)
         #expect(verdict(.operationNotAttempted) == .notMade)
         #expect(verdict(.invalidRequest) == .notMade)
     }
 
-    @Test func `waits for the metadata where a newer state may hold the change`() {
-        // The first answer may have been lost: the second attempt then finds a newer state.
+    @Test func `the leader waits for metadata if the ISR change may have been applied`() {
+        // If the first response was lost, the retry finds a newer partition state.
         #expect(verdict(.invalidUpdateVersion) == .overtaken)
         #expect(verdict(.fencedLeaderEpoch) == .overtaken)
-        // The change was made, and moved the leadership.
+        // The change was applied and moved the leadership.
         #expect(verdict(.newLeaderElected) == .overtaken)
     }
 
-    @Test func `asks again where the change was not looked at`() {
+    @Test func `an ISR change is retried if the controller did not process it`() {
         #expect(verdict(.notController) == .again)
         #expect(verdict(.unknownServerError) == .again)
     }

@@ -5,7 +5,7 @@ import WireMessages
 
 @testable import Broker
 
-@Suite("A topic that is made because somebody asks for it")
+@Suite("Configuration of auto-created topics")
 struct InternalTopicsTests {
     private func made(_ name: Identifier, _ lines: [String: String] = [:]) -> [String: String] {
         let request = InternalTopics.request(to: name, BrokerSettings(fromFile: lines))
@@ -15,7 +15,7 @@ struct InternalTopicsTests {
         return facts
     }
 
-    @Test func `has the shape that its coordinator needs, if brokers keep it for themselves`() {
+    @Test func `an internal topic is created with the configuration that its coordinator needs`() {
         #expect(
             made("__consumer_offsets") == [
                 "partitions": "50", "replicas": "3", "cleanup.policy": "compact",
@@ -36,7 +36,7 @@ struct InternalTopicsTests {
             ])
     }
 
-    @Test func `has the defaults, if it is any other`() {
+    @Test func `an ordinary auto-created topic uses the controller's defaults`() {
         #expect(made("orders") == ["partitions": "-1", "replicas": "-1"])
     }
 

@@ -8,7 +8,7 @@ import Testing
 
 @testable import Broker
 
-@Suite("A batch that is large when it is unpacked")
+@Suite("Batches with a large uncompressed size")
 struct LargeBatchTests {
     private final class Answers {
         var offsets: [String: Offset] = [:]
@@ -43,7 +43,7 @@ struct LargeBatchTests {
                 operation: LoopBound(operation, on: replica.loop)))
     }
 
-    @Test func `is checked elsewhere, and keeps its place`() throws {
+    @Test func `a large batch is validated off the event loop and keeps its append order`() throws {
         let large = LargeBatches.unpackedMin * 2
         produce("small", try batch(of: 10))
         produce("large", try batch(of: large))
@@ -55,9 +55,9 @@ struct LargeBatchTests {
         #expect(answers.offsets == ["small": 0, "large": 1, "behind": 2, "larger": 3, "last": 4])
     }
 
-    @Test func `is refused if it is wrong, and only it`() throws {
+    @Test func `an invalid large batch is rejected without affecting the next batch`() throws {
         var bytes = try batch(of: LargeBatches.unpackedMin * 2).array
-        // The number of records is under the checksum: this is one of a producer that counts wrongly.
+        // The CRC covers the record count, so the test recomputes it to imitate a producer that miscounts.
         bytes[60] = 2
         bytes[26] = 1
         let wrong = SharedBytes(bytes)

@@ -9,7 +9,7 @@ import Testing
 
 @testable import Broker
 
-@Suite("What a start finds in its directories")
+@Suite("Log loading at startup")
 struct LogLoadingTests {
     private let loop = VirtualLoop()
     private let node: Node
@@ -17,7 +17,7 @@ struct LogLoadingTests {
     private let directories: [OpenDirectory]
     private let shard: Shard
 
-    /// Two directories after an orderly stop, the first of which had a log of seven records.
+    /// Creates two log directories after a clean shutdown. The first has a checkpoint entry for a log of seven records.
     init() throws {
         node = try Node(on: loop, ["num.recovery.threads.per.data.dir=1"])
         disk = try #require(node.world.fileSystem as? MemoryFileSystem)
@@ -53,17 +53,17 @@ struct LogLoadingTests {
         return try #require(told.outcome.withLock { $0 })
     }
 
-    @Test func `is too little where a log is gone`() throws {
+    @Test func `a restart with a missing log does not report the previous broker epoch`() throws {
         #expect(try start().previousRun.epoch == .none)
     }
 
-    @Test func `is all there where a log was moved by hand`() throws {
+    @Test func `a restart reports the previous broker epoch if a log was moved manually`() throws {
         try disk.createDirectory("/other/orders-0", withParents: false)
         #expect(try start().previousRun.epoch == 5)
     }
 
-    /// What is known of its compaction was left behind, and the stop was a kill.
-    @Test func `is all of a compacted log that was moved by hand`() throws {
+    /// The log's checkpoint entries stayed in the old directory, and the shutdown was unclean.
+    @Test func `a manually moved compacted log is not truncated at its offset gaps`() throws {
         for open in directories { _ = try open.directory.takeContents() }
         let id = TopicID(UUID(high: 3, low: 4))
         try disk.createDirectory("/other/orders-0", withParents: false)
@@ -82,9 +82,11 @@ struct LogLoadingTests {
         #expect(shard.partitions[PartitionKey(id, 0)]?.log.logEndOffset == 11)
     }
 
-    /// Seed 771: no directory has a row of it.
+    /// Regression test for simulation seed 771. No directory has a checkpoint entry for the log.
     @Test(arguments: [true, false])
-    func `is all of a compacted log that has just moved, by its mark`(isMarked: Bool) throws {
+    func `a just-moved compacted log keeps its offset gaps only if it has a move marker`(
+        isMarked: Bool
+    ) throws {
         for open in directories { _ = try open.directory.takeContents() }
         let id = TopicID(UUID(high: 3, low: 4))
         let path = "/other/events-0"
@@ -99,8 +101,9 @@ struct LogLoadingTests {
         #expect(shard.partitions[PartitionKey(id, 0)]?.log.logEndOffset == (isMarked ? 21 : 11))
     }
 
-    /// Seed 5655: the power failed, and of the copy's two segments only the second was on the disk.
-    @Test func `is nothing of a copy behind a gap`() throws {
+    /// Regression test for simulation seed 5655. After a power failure, only the second of the future replica's two
+    /// segments was on disk.
+    @Test func `recovery discards the segments of a future replica that follow a gap`() throws {
         let (id, name) = (TopicID(UUID(high: 3, low: 4)), TopicPartition("events", 0))
         let log = directories[0].handle.path(of: name)
         let copy = directories[1].handle.path(ofFuture: name, UUID(high: 5, low: 6))
@@ -118,7 +121,7 @@ struct LogLoadingTests {
         #expect(moved.log.size == Int64(batches.joined().count))
     }
 
-    /// Two logs of one name, of which the second does not say whose it is.
+    /// Creates two logs with the same name. The second has no topic ID.
     private func makeTwins() throws -> PartitionKey {
         let id = TopicID(UUID(high: 3, low: 4))
         for open in directories {
@@ -130,8 +133,8 @@ struct LogLoadingTests {
         return PartitionKey(id, 0)
     }
 
-    /// The power failed before its first sync, and its directory was offline when the topic was made anew.
-    @Test func `may be a log that was never synced: it makes way for its namesake`() throws {
+    /// The power failed before the log's first sync, and its directory was offline when the topic was recreated.
+    @Test func `a never-synced duplicate log without a topic ID is renamed as stray`() throws {
         let key = try makeTwins()
         #expect(try start().fault == nil)
         #expect(shard.partitions[key]?.directory === directories[0].handle)
@@ -140,9 +143,9 @@ struct LogLoadingTests {
         #expect(names.allSatisfy { $0.hasPrefix("events-0.") && $0.hasSuffix("-stray") })
     }
 
-    /// A topic of its name may be another, whose records would be taken for these.
+    /// A topic with the same name may be a different topic, and the two topics' records must not be confused.
     @Test(arguments: [true, false])
-    func `may be a log of nobody knows which topic, which waits for one only if it was synced`(
+    func `a log without a topic ID is kept if it was synced and is marked stray otherwise`(
         wasSynced: Bool
     ) throws {
         try disk.createDirectory("/data/events-0", withParents: false)
@@ -161,7 +164,7 @@ struct LogLoadingTests {
         #expect(names.contains { $0.hasSuffix("-stray") } == !wasSynced)
     }
 
-    @Test func `may be a log that was synced and is there twice: nobody can tell which is good`()
+    @Test func `startup fails if a duplicate log without a topic ID was synced`()
         throws
     {
         _ = try makeTwins()
@@ -170,7 +173,7 @@ struct LogLoadingTests {
         #expect(disk.exists("/other/events-0"))
     }
 
-    /// Starts with two logs of one replica, and hears where the metadata has it.
+    /// Starts with two logs for one replica, then applies metadata that assigns the replica to `directory`.
     private func startWithTwins(isr: [Int32], in directory: DirectoryID) throws -> Partition? {
         let key = try makeTwins()
         disk.write(
@@ -183,7 +186,7 @@ struct LogLoadingTests {
     }
 
     @Test(arguments: 0...1)
-    func `may be a replica's log twice: the metadata chooses, the other is kept`(named: Int) throws
+    func `metadata selects one of two duplicate logs and the other becomes stray`(named: Int) throws
     {
         let (chosen, other) = (directories[named].handle, directories[1 - named].handle)
         #expect(try startWithTwins(isr: [1], in: chosen.id)?.directory === chosen)
@@ -192,7 +195,7 @@ struct LogLoadingTests {
     }
 
     @Test(arguments: [true, false])
-    func `may be two logs that the metadata does not name: one will do unless it is in sync`(
+    func `duplicate logs with no assigned directory load only if the replica is out of sync`(
         isInSync: Bool
     ) throws {
         let partition = try startWithTwins(isr: isInSync ? [1] : [2], in: .unassigned)
@@ -200,12 +203,14 @@ struct LogLoadingTests {
         #expect((disk.exists("/data/events-0") && disk.exists("/other/events-0")) == isInSync)
     }
 
-    @Test func `may be a log that cannot be read, and whose topic is known`() throws {
+    @Test func `a log in an unsupported format is recorded as unreadable under its topic ID`()
+        throws
+    {
         let id = TopicID(UUID(high: 3, low: 4))
         try disk.createDirectory("/data/orders-0", withParents: false)
         disk.write(
             Array("version: 0\ntopic_id: \(id)".utf8), to: "/data/orders-0/partition.metadata")
-        // One message of format 0.
+        // One message in format v0.
         let message: [UInt8] = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 14, 1, 2, 3, 4, 0, 0]
         disk.write(
             message + [255, 255, 255, 255, 255, 255, 255, 255],

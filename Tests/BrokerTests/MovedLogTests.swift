@@ -7,10 +7,10 @@ import Testing
 
 @testable import Broker
 
-/// The log has six records of epoch 0.
-@Suite("The copy that an earlier process has made of a log")
+/// The source log has six records in leader epoch 0.
+@Suite("Resuming a future replica after a restart")
 struct ResumedCopyTests {
-    /// Where the copy ends when the move goes on.
+    /// Returns the log end offset of a future replica that holds `offsets`, after the move resumes.
     private func resumedEnd(of offsets: Range<Int64>, epoch: LeaderEpoch = 0) throws -> Offset? {
         let replica = try VirtualReplica(6)
         let (partition, target) = (replica.partition, replica.directories[1])
@@ -27,23 +27,27 @@ struct ResumedCopyTests {
         return partition.future?.log.logEndOffset
     }
 
-    @Test func `is gone on with if the log begins with it`() throws {
+    @Test func `a future replica is resumed if it is a prefix of the log`() throws {
         #expect(try resumedEnd(of: 0..<4) == 4)
     }
 
-    @Test func `begins anew if it has what the log has lost, or has replaced`() throws {
+    @Test func `a future replica starts over if it has records that the log lost or replaced`()
+        throws
+    {
         #expect(try resumedEnd(of: 0..<8) == 0)
         #expect(try resumedEnd(of: 0..<4, epoch: 1) == 0)
     }
 
-    @Test func `begins anew if it lacks the beginning`() throws {
+    @Test func `a future replica starts over if it lacks the start of the log`() throws {
         #expect(try resumedEnd(of: 2..<4) == 0)
     }
 }
 
-@Suite("A compacted log that has moved")
+@Suite("Moving a compacted log")
 struct MovedCompactedLogTests {
-    @Test func `is marked until the checkpoint file of its new directory has it`() throws {
+    @Test func `a moved compacted log keeps its marker until the new directory checkpoints it`()
+        throws
+    {
         let replica = try VirtualReplica(6, ["log.cleanup.policy=compact"])
         let (partition, target) = (replica.partition, replica.directories[1])
         partition.move(to: target)

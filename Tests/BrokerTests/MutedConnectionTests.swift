@@ -7,7 +7,7 @@ import WireMessages
 
 @testable import Broker
 
-@Suite("The connection of a client that has used up its quota")
+@Suite("Throttled connections")
 struct MutedConnectionTests {
     private final class Line: Connection {
         let loop: any Loop
@@ -21,7 +21,9 @@ struct MutedConnectionTests {
         func close(discarding: Bool) {}
     }
 
-    @Test func `is not read, and nothing begun that came with the last request`() throws {
+    @Test func `a muted connection is not read and its buffered requests wait for the throttle`()
+        throws
+    {
         let loop = ManualLoop()
         let shard = Shard(
             index: 0, loop: loop, node: try Node(on: loop),

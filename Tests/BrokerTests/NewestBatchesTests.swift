@@ -6,9 +6,11 @@ import Testing
 
 @testable import Broker
 
-@Suite("A loop's newest batches")
+@Suite("Cache of recently appended batches")
 struct NewestBatchesTests {
-    @Test func `are had in their epoch, until others have taken their place`() throws {
+    @Test func `a cached batch is returned only in its leader epoch and until it is evicted`()
+        throws
+    {
         let replica = try VirtualReplica(1)
         let slice = try replica.partition.log.read(
             from: 0, upTo: 1, maxBytes: 1_000, minOneBatch: true)
@@ -22,7 +24,7 @@ struct NewestBatchesTests {
         #expect(batches.bytes(ticket, ifAllOf: slice, in: 0) == nil)
     }
 
-    @Test func `are small`() throws {
+    @Test func `a large batch is not cached`() throws {
         var batches = NewestBatches()
         let ticket = batches.keep(try VirtualReplica.batch(of: 1_000, from: 0), 0..<1_000, epoch: 0)
         #expect(ticket == nil)

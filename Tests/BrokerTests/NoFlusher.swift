@@ -1,7 +1,7 @@
 import Model
 import Ports
 
-/// The flusher of a directory that nothing is done in.
+/// A flusher for directories that a test never writes to. Every operation traps.
 final class NoFlusher: Flusher {
     let busySince: Instant? = nil
 

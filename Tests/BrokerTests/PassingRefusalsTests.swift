@@ -4,7 +4,7 @@ import Testing
 
 @testable import Broker
 
-@Suite("A producer whose batch is refused for a moment")
+@Suite("Sequence errors after a retriable produce error")
 struct PassingRefusalsTests {
     private var refusals = PassingRefusals()
     private let key = PassingRefusals.Key(
@@ -14,41 +14,45 @@ struct PassingRefusalsTests {
         reasons.map { refusals.refused(key, for: $0) }
     }
 
-    @Test mutating func `is told the same of those that it had sent behind`() {
+    @Test
+    mutating func
+        `in-flight batches behind a retriable error get that error, not a sequence error`()
+    {
         let gap = ErrorCode.outOfOrderSequenceNumber
         #expect(told(.notLeaderOrFollower, gap) == [.notLeaderOrFollower, .notLeaderOrFollower])
         #expect(told(.notEnoughReplicas, gap) == [.notEnoughReplicas, .notEnoughReplicas])
     }
 
-    @Test mutating func `is told of a gap once it has heard of the refusal`() {
+    @Test mutating func `a batch sent after the retriable error arrived gets a sequence error`() {
         let gap = ErrorCode.outOfOrderSequenceNumber
         #expect(told(.notLeaderOrFollower) == [.notLeaderOrFollower])
-        // Five are under way at most: the sixth was sent afterwards.
+        // At most five batches are in flight, so the producer sent the sixth after it received the error.
         #expect(
             told(gap, gap, gap, gap, gap)
                 == Array(repeating: .notLeaderOrFollower, count: 4) + [gap])
     }
 
-    @Test mutating func `is told of a gap after the log has taken the batch`() {
+    @Test mutating func `a sequence gap is reported once the retried batch has been appended`() {
         _ = told(.notLeaderOrFollower)
         refusals.taken(key)
         #expect(refusals.isEmpty)
         #expect(told(.outOfOrderSequenceNumber) == [.outOfOrderSequenceNumber])
     }
 
-    @Test mutating func `is told of a gap behind a batch that nobody will take`() {
+    @Test mutating func `a sequence gap is reported after a non-retriable error`() {
         #expect(
             told(.notLeaderOrFollower, .messageTooLarge, .outOfOrderSequenceNumber)
                 == [.notLeaderOrFollower, .messageTooLarge, .outOfOrderSequenceNumber])
     }
 
-    @Test mutating func `is told to ask again while its very first batch is missing`() {
+    @Test mutating func `batches that overtake a producer's first batch get a retriable error`() {
         let gap = ErrorCode.outOfOrderSequenceNumber
         let told = (0..<5).map { _ in refusals.refused(key, for: gap, isBehindFirst: true) }
         #expect(told == Array(repeating: .notLeaderOrFollower, count: 4) + [gap])
     }
 
-    @Test mutating func `is forgotten with all others when they are too many`() {
+    @Test
+    mutating func `the retriable errors of all producers are cleared when the limit is exceeded`() {
         for number in 0...PassingRefusals.limit {
             let other = PassingRefusals.Key(
                 partition: key.partition, producer: ProducerID(Int64(1000 + number)))

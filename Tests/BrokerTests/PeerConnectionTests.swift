@@ -8,9 +8,9 @@ import WireMessages
 
 @testable import Broker
 
-@Suite("A connection to another node")
+@Suite("PeerConnection")
 struct PeerConnectionTests {
-    /// A peer that speaks what it is told to, and notes what it was asked.
+    /// A fake peer that advertises the configured API versions and records the requests that it receives.
     private final class Server {
         var offered: [(ApiKey, ClosedRange<Int16>)]
         var questionMax: Int16 = 4
@@ -82,7 +82,7 @@ struct PeerConnectionTests {
         }
     }
 
-    @Test func `asks first what the other side speaks, once`() {
+    @Test func `a peer connection sends ApiVersions once, before its first request`() {
         #expect(ask(AllocateProducerIdsRequest(), 0...0) == nil)
         #expect(ask(AllocateProducerIdsRequest(), 0...0) == nil)
         #expect(
@@ -103,13 +103,13 @@ struct PeerConnectionTests {
         #expect(ask(AllocateProducerIdsRequest(), 0...0) == nil)
     }
 
-    @Test func `asks in an older version if the other side is older`() {
+    @Test func `ApiVersions is retried in an older version if the peer is older`() {
         server.questionMax = 2
         #expect(ask(AllocateProducerIdsRequest(), 0...0) == nil)
         #expect(server.asked == ["ApiVersions v4", "ApiVersions v2", "AllocateProducerIds v0"])
     }
 
-    @Test func `speaks the newest version both sides have, and fails what has none alone`() {
+    @Test func `the highest common version is used, and only unsupported requests fail`() {
         server.offered = [(.allocateProducerIds, 0...0), (.fetch, 4...16)]
         var versions: PeerVersions?
         connection.negotiated = { versions = $0 }
@@ -121,7 +121,7 @@ struct PeerConnectionTests {
         #expect(connection.isOpen)
     }
 
-    @Test func `asks anew on a new connection, as the other side may be another build by then`() {
+    @Test func `API versions are renegotiated after a reconnect`() {
         #expect(ask(AllocateProducerIdsRequest(), 0...0) == nil)
         let server = server
         network.kill(9092)
@@ -160,7 +160,7 @@ struct PeerConnectionTests {
         #expect(connection.isOpen)
     }
 
-    @Test func `ends if the answer to the question cannot be read`() {
+    @Test func `the connection closes if the ApiVersions response cannot be decoded`() {
         network.servers[9092] = { frame, reply in
             var writer = ByteWriter()
             writer.int32(6)

@@ -11,9 +11,9 @@ import WireMessages
 
 @testable import Broker
 
-@Suite("A node that logs in at another")
+@Suite("SASL authentication between nodes")
 struct PeerLoginTests {
-    /// Lets in whom `ServerLogin` does, and notes what was asked.
+    /// A fake peer that authenticates with `ServerLogin` and records the requests that it receives.
     fileprivate final class Server {
         let loop: VirtualLoop
         var login: ServerLogin
@@ -87,7 +87,8 @@ struct PeerLoginTests {
         }
     }
 
-    @Test func `asks for nothing before, and logs in anew before its session ends`() throws {
+    @Test func `a node authenticates first and re-authenticates before its session expires`() throws
+    {
         let play = try Meeting(password: "secret")
         let login = [ApiKey.saslHandshake, .saslAuthenticate]
         #expect(play.ask() == nil)
@@ -99,7 +100,7 @@ struct PeerLoginTests {
         #expect(play.server.asked == first + login + [.allocateProducerIds])
     }
 
-    @Test func `hears why it is not let in`() throws {
+    @Test func `a wrong password fails with SASL_AUTHENTICATION_FAILED and disconnects`() throws {
         let play = try Meeting(password: "other")
         guard case .notLoggedIn(let failure)? = play.ask() else {
             Issue.record("a wrong password is refused")
@@ -110,7 +111,7 @@ struct PeerLoginTests {
     }
 }
 
-/// One node that asks another, which lets it in by a password.
+/// A fixture in which one node sends requests to another that authenticates it with SASL/PLAIN.
 private struct Meeting {
     let loop = VirtualLoop()
     let server: PeerLoginTests.Server

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Positions")
 struct PositionsTests {
-    @Test func `number keys by their first coming, however their runs are mixed`() {
+    @Test func `keys are numbered in order of first appearance, even when interleaved`() {
         var positions = Positions<Character>()
         #expect("aabbacbcca".map { positions.position(of: $0) } == [0, 0, 1, 1, 0, 2, 1, 2, 2, 0])
     }

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Broker
 
-@Suite("The subject of a certificate")
+@Suite("SSL principal mapping rules")
 struct PrincipalMappingTests {
     private let subject = "CN=kafka1.example.com,OU=Servers,O=Example,C=DE"
 
@@ -11,7 +11,7 @@ struct PrincipalMappingTests {
         try PrincipalMapping(rules).name(for: subject ?? self.subject)
     }
 
-    @Test func `is a user's name, unless a rule makes another of it`() throws {
+    @Test func `a certificate subject is the principal name unless a rule rewrites it`() throws {
         #expect(try name("DEFAULT") == subject)
         #expect(try name("RULE:^CN=(.*?),OU=Servers.*$/$1/") == "kafka1.example.com")
         #expect(try name("RULE:^CN=(.*?), OU=People.*$/$1/, DEFAULT") == subject)
@@ -22,7 +22,7 @@ struct PrincipalMappingTests {
         #expect(try name(#"RULE:^CN=([^.]*)\..*$/\$$1\/$12$9/"#) == "$kafka1/kafka12$9")
     }
 
-    @Test func `is nobody's where no rule applies`() throws {
+    @Test func `a certificate subject has no principal if no rule matches`() throws {
         #expect(try name("RULE:^CN=(.*?)$/$1/", "OU=x") == nil)
         #expect(try name("") == nil)
     }
@@ -30,7 +30,7 @@ struct PrincipalMappingTests {
     @Test(arguments: [
         "rule", "RULE:a", "RULE:a/b", "RULE:a/b/X", "RULE:(/b/", "DEFAULTS", "RULE:a\\",
     ])
-    func `is not rewritten by what is no rule`(text: String) {
+    func `a malformed principal mapping rule is rejected`(text: String) {
         #expect(throws: SettingProblem.self) { try PrincipalMapping(text) }
     }
 }

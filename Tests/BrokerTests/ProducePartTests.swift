@@ -7,14 +7,15 @@ import Testing
 
 @testable import Broker
 
-@Suite("A part of a Produce request")
+@Suite("Cost estimate of a partition in a Produce request")
 struct ProducePartTests {
     private func weight(of records: SharedBytes) -> Int {
         ProducePart(index: 0, key: PartitionKey(.zero, 0), records: records).weight
     }
 
     @Test(arguments: [(CompressionCodec.none, 1), (.gzip, 64), (.zstd, 64)])
-    func `weighs more if it has to be unpacked`(codec: CompressionCodec, factor: Int) throws {
+    func `a compressed batch weighs 64 times its size`(codec: CompressionCodec, factor: Int) throws
+    {
         var options = RecordBatchBuilder.Options()
         options.compression = codec
         options.isTransactional = true
@@ -24,7 +25,7 @@ struct ProducePartTests {
         #expect(weight(of: records) == records.count * factor)
     }
 
-    @Test func `that is shorter than a header weighs its bytes`() {
+    @Test func `records shorter than a batch header weigh their size in bytes`() {
         #expect(weight(of: [7, 7, 7]) == 3)
     }
 }

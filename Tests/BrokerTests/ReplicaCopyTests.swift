@@ -7,11 +7,11 @@ import Testing
 
 @testable import Broker
 
-@Suite("A copy beside a log")
+@Suite("Future replicas")
 struct ReplicaCopyTests {
     private let compacted = ["log.cleanup.policy=compact"]
 
-    @Test func `is not begun anew where there is no room for it`() throws {
+    @Test func `a replica resync does not start without enough free disk space`() throws {
         let replica = try VirtualReplica(3, compacted)
         replica.lead(by: 2, in: 1)
         replica.disk.free = replica.partition.log.size
@@ -21,9 +21,9 @@ struct ReplicaCopyTests {
         #expect(replica.partition.renew())
     }
 
-    /// Its room is wanted by all others there.
+    /// The other logs in the directory need the space.
     @Test(arguments: [false, true])
-    func `goes at once when its directory is full`(isMove: Bool) throws {
+    func `a future replica is deleted when its log directory becomes full`(isMove: Bool) throws {
         let replica = try VirtualReplica(
             3, compacted + ["replica.alter.log.dirs.io.max.bytes.per.second=1"])
         replica.lead(by: 2, in: 1)
@@ -45,8 +45,8 @@ struct ReplicaCopyTests {
         #expect(isMove || replica.partition.holes.map(\.isLeft) == [true])
     }
 
-    /// The kernel tells of it once: the next sync would succeed, and the copy have lost what it was for.
-    @Test func `does not take the log's place after a sync that found no room`() throws {
+    /// The kernel reports a sync error only once. The next sync would succeed although the copy has lost data.
+    @Test func `a future replica does not replace the log after a sync fails with ENOSPC`() throws {
         let replica = try VirtualReplica(3)
         var isFirst = true
         replica.disk.fault = { operation, path in
@@ -64,9 +64,11 @@ struct ReplicaCopyTests {
         #expect(!replica.partition.isOffline)
     }
 
-    /// The log goes on where it was, and lies in one directory only: a start would refuse two.
+    /// The log must stay usable and exist in only one directory, because startup would reject duplicates.
     @Test(arguments: ["rename", "syncDirectory"])
-    func `leaves the log where it was if it cannot take its name`(operation: String) throws {
+    func `the log stays in its directory if renaming the future replica fails`(operation: String)
+        throws
+    {
         let replica = try VirtualReplica(3)
         replica.disk.fault = { tried, path in
             let isName = path == "/other" || path.hasPrefix("/other/orders-0.")
@@ -84,7 +86,7 @@ struct ReplicaCopyTests {
         #expect(replica.partition.highWatermark == 4)
     }
 
-    @Test func `waits until the log can be renamed`() throws {
+    @Test func `a log directory move waits until the source log can be renamed`() throws {
         let replica = try VirtualReplica(3)
         replica.disk.fault = { operation, path in
             operation == "rename" && path == "/data/orders-0" ? .noSpace : nil
@@ -100,11 +102,11 @@ struct ReplicaCopyTests {
         #expect(!replica.disk.exists("/data/orders-0"))
     }
 
-    @Test func `does not wait for the disk that it has left`() throws {
+    @Test func `a moved log does not wait for pending syncs on its old disk`() throws {
         let replica = try VirtualReplica(3)
         replica.flushers[0].latency = .hours(1)
         for _ in 0..<2 {
-            // One is being synced, the other comes behind it.
+            // The first append is being synced and the second is queued behind it.
             try replica.append()
             replica.loop.run(.milliseconds(10))
         }
@@ -117,7 +119,7 @@ struct ReplicaCopyTests {
         #expect(replica.partition.highWatermark == 6)
     }
 
-    @Test func `goes where the replica was on its way to, from another leader too`() throws {
+    @Test func `a log directory move completes across a resync and a leader change`() throws {
         let replica = try VirtualReplica(3, compacted)
         replica.lead(by: 2, in: 1)
         replica.partition.move(to: replica.directories[1])
@@ -129,9 +131,9 @@ struct ReplicaCopyTests {
     }
 }
 
-@Suite("A hole that nobody could fill")
+@Suite("Corrupt ranges that could not be repaired")
 struct LeftHoleTests {
-    /// The log is whole: whoever looks at the hole finds out.
+    /// Creates a follower with a recorded corrupt range. The log is actually intact, so any recheck clears the range.
     private func replica() throws -> VirtualReplica {
         let replica = try VirtualReplica(3, ["log.cleanup.policy=compact"])
         replica.lead(by: 2, in: 1)
@@ -141,7 +143,8 @@ struct LeftHoleTests {
     }
 
     @Test(arguments: [1, 3] as [BrokerID])
-    func `is looked at again when somebody else leads`(leader: BrokerID) throws {
+    func `an unrepaired corrupt range is rechecked when the leader changes`(leader: BrokerID) throws
+    {
         let replica = try replica()
         replica.partition.holeIsLeft(at: 1)
         replica.loop.run(.seconds(10))
@@ -151,7 +154,7 @@ struct LeftHoleTests {
         #expect(replica.partition.holes == [])
     }
 
-    @Test func `is looked at again when its copy must begin anew`() throws {
+    @Test func `a corrupt range is rechecked when a leader change interrupts the resync`() throws {
         let replica = try replica()
         #expect(replica.partition.renew())
         replica.lead(by: 3, in: 2)
@@ -161,10 +164,10 @@ struct LeftHoleTests {
     }
 }
 
-@Suite("A follower on a full disk")
+@Suite("Follower on a full disk")
 struct FullFollowerTests {
-    /// Records were deleted up to the middle of a batch, which is copied whole.
-    @Test func `begins inside a batch once there is room`() throws {
+    /// DeleteRecords moved the log start offset into the middle of a batch, and the follower fetches the whole batch.
+    @Test func `a follower can start its log inside a batch once disk space is available`() throws {
         let replica = try VirtualReplica(0)
         replica.lead(by: 2, in: 1)
         let batch = try VirtualReplica.batch(of: 10, from: 0)
@@ -172,7 +175,7 @@ struct FullFollowerTests {
         replica.disk.writesUntilFull = 0
         #expect(throws: LogError.self) { try replica.partition.appendFetched(batch) }
         #expect(replica.partition.follower?.logEnd == replica.partition.log.logEndOffset)
-        // It may hear of another leader before there is room.
+        // The leader can change before space becomes available.
         replica.lead(by: 3, in: 2)
         replica.disk.writesUntilFull = .max
         try replica.partition.restart(at: 5)

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Broker
 
-@Suite("A replication quota")
+@Suite("ReplicationQuota")
 struct ReplicationQuotaTests {
     private let quota = ReplicationQuota()
 
@@ -12,12 +12,12 @@ struct ReplicationQuotaTests {
         Instant.zero + .seconds(100) + .milliseconds(milliseconds)
     }
 
-    @Test func `holds nobody back while there is no rate`() {
+    @Test func `an unlimited replication quota is never exceeded`() {
         quota.copied(.max / 2, at: at(0))
         #expect(!quota.isExceeded(at: at(0), rate: .max))
     }
 
-    @Test func `is used up by a second's worth, and comes back with time`() {
+    @Test func `a replication quota is exceeded by one second's bytes and refills over time`() {
         #expect(!quota.isExceeded(at: at(0), rate: 1000))
         quota.copied(999, at: at(0))
         #expect(!quota.isExceeded(at: at(0), rate: 1000))
@@ -26,21 +26,21 @@ struct ReplicationQuotaTests {
         #expect(!quota.isExceeded(at: at(10), rate: 1000))
     }
 
-    @Test func `makes a large piece pay for itself`() {
+    @Test func `a large transfer keeps the replication quota exceeded in proportion to its size`() {
         #expect(!quota.isExceeded(at: at(0), rate: 1000))
         quota.copied(4000, at: at(0))
         #expect(quota.isExceeded(at: at(2990), rate: 1000))
         #expect(!quota.isExceeded(at: at(3010), rate: 1000))
     }
 
-    @Test func `saves up no more than a second's worth`() {
+    @Test func `an idle replication quota accumulates at most one second's bytes`() {
         #expect(!quota.isExceeded(at: at(0), rate: 1000))
         #expect(!quota.isExceeded(at: at(60_000), rate: 1000))
         quota.copied(1000, at: at(60_000))
         #expect(quota.isExceeded(at: at(60_000), rate: 1000))
     }
 
-    @Test func `begins anew with another rate`() {
+    @Test func `a replication quota resets when its rate changes`() {
         #expect(!quota.isExceeded(at: at(0), rate: 1000))
         quota.copied(100_000, at: at(0))
         #expect(quota.isExceeded(at: at(1), rate: 1000))

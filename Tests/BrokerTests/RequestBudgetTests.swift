@@ -3,9 +3,9 @@ import Testing
 
 @testable import Broker
 
-@Suite("The budget for requests")
+@Suite("Request memory budget")
 struct RequestBudgetTests {
-    /// Who was let in, in order.
+    /// Records the order in which waiters are admitted.
     private final class Guests: Sendable {
         private let list = Mutex<[Int]>([])
         var all: [Int] { list.withLock { $0 } }
@@ -19,7 +19,7 @@ struct RequestBudgetTests {
         budget.standInLine { [guests] in guests.enter(guest) }
     }
 
-    @Test func `makes nobody wait while there is room`() {
+    @Test func `no connection waits while the request budget has capacity`() {
         budget.take(99)
         #expect(!budget.isFull)
         #expect(!stand(1))
@@ -27,7 +27,7 @@ struct RequestBudgetTests {
         #expect(guests.all == [])
     }
 
-    @Test func `lets in one after the other, in the order of their coming`() {
+    @Test func `waiters for the request budget are admitted one at a time in FIFO order`() {
         budget.take(150)
         #expect(budget.isFull)
         for guest in 1...3 { #expect(stand(guest)) }
@@ -46,7 +46,7 @@ struct RequestBudgetTests {
         #expect(budget.used == 0)
     }
 
-    @Test func `gets back from a thousand requests what each took`() {
+    @Test func `the request budget returns to zero after 1000 requests release their memory`() {
         for size in 1...1000 { budget.take(size) }
         for guest in 1...1000 { #expect(stand(guest)) }
         for size in 1...1000 { budget.give(size) }

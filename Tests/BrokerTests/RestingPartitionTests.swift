@@ -11,14 +11,14 @@ import WireMessages
 
 @testable import Broker
 
-@Suite("Of fifty partitions in a fetch session")
+@Suite("Idle partitions in a fetch session")
 struct RestingPartitionTests {
-    /// A consumer or a follower with its connection and its session.
+    /// A consumer or follower with its own connection and fetch session.
     private final class Reader: Connection {
         let loop: any Loop
         let peer = "10.0.0.7:4711"
         let unsentByteCount = 0
-        /// What its next fetch is like.
+        /// The template for the next Fetch request.
         var request = FetchRequest()
         var lastEpoch: Int32 = -1
         private var connection: ClientConnection?
@@ -55,7 +55,7 @@ struct RestingPartitionTests {
             connection?.received([frame.suffix(from: 4)], on: self)
         }
 
-        /// What the next answer tells; nil if none has come.
+        /// Returns the partitions of the next response, or nil if none has arrived.
         func answer() throws -> [FetchResponse.PartitionData]? {
             guard !heard.isEmpty else { return nil }
             let end = 4 + Int(SharedBytes(heard).integer(at: 0, as: Int32.self))
@@ -67,7 +67,7 @@ struct RestingPartitionTests {
             return response.responses.flatMap(\.partitions)
         }
 
-        /// The partitions of which the next answer has records.
+        /// Returns the indexes of the partitions that have records in the next response.
         func served() throws -> [Int32]? {
             try answer()?.filter { $0.records?.isEmpty == false }.map(\.partitionIndex)
         }
@@ -83,7 +83,8 @@ struct RestingPartitionTests {
         (loop, shard) = (replica.loop, replica.shard)
     }
 
-    /// One that has had its first answer. Broker 2 follows.
+    /// Creates a topic of 50 partitions with follower 2, and returns a fetcher that has received its first full
+    /// response.
     private func open(replica: Int32 = -1, isr: [Int32] = [1]) throws -> Reader {
         try shard.hear(of: "wide", topic, partitionCount: 50, isr: isr)
         let reader = Reader(of: shard, replica: replica)
@@ -97,7 +98,7 @@ struct RestingPartitionTests {
         try #require(shard.partitions[PartitionKey(topic, number)])
     }
 
-    /// A record to each, in one turn. No time passes.
+    /// Appends one record to each given partition in one event loop iteration, without advancing the clock.
     private func write(to numbers: Int32...) throws {
         for partition in try numbers.map(partition) {
             let part = ProducePart(
@@ -108,25 +109,27 @@ struct RestingPartitionTests {
     }
 
     @Test(arguments: [false, true])
-    func `only those are read that were written to, at once and together`(isFollower: Bool) throws {
+    func `an incremental fetch reads only written partitions and returns them together`(
+        isFollower: Bool
+    ) throws {
         let reader = try isFollower ? open(replica: 2, isr: [1, 2]) : open()
         let before = readCount
         try reader.fetch()
         #expect(try reader.answer() == nil)
-        // Of one directory, so that they are committed together.
+        // Both partitions are in one log directory, so they are committed together.
         try write(to: 7, 31)
         #expect(try reader.served() == [7, 31])
         #expect(readCount - before == 2)
     }
 
-    @Test func `one that was written to between two fetches is served by the second`() throws {
+    @Test func `a partition written between two fetches is returned by the second`() throws {
         let reader = try open()
         try write(to: 7)
         try reader.fetch()
         #expect(try reader.served() == [7])
     }
 
-    @Test func `one whose records were not taken is served again`() throws {
+    @Test func `records are returned again if the fetch offset did not advance`() throws {
         let reader = try open()
         try write(to: 7)
         for _ in 0..<2 {
@@ -135,7 +138,7 @@ struct RestingPartitionTests {
         }
     }
 
-    @Test func `one that rests again wakes for a reader who goes back`() throws {
+    @Test func `an idle partition is read again when the consumer seeks backwards`() throws {
         let reader = try open()
         try write(to: 7)
         try reader.fetch([7], from: 1)
@@ -145,7 +148,9 @@ struct RestingPartitionTests {
         #expect(try reader.served() == [7])
     }
 
-    @Test func `one that is forgotten wakes nobody, and the one in its place does`() throws {
+    @Test func `a write to a forgotten partition does not complete a fetch, but others still do`()
+        throws
+    {
         let reader = try open()
         try reader.fetch(forgetting: [7])
         try write(to: 7)
@@ -154,7 +159,8 @@ struct RestingPartitionTests {
         #expect(try reader.served() == [49])
     }
 
-    @Test func `several together make up min bytes`() throws {
+    @Test func `records of several partitions count together toward the fetch's min bytes`() throws
+    {
         let reader = try open()
         reader.request.minBytes = 100
         try reader.fetch()
@@ -164,7 +170,8 @@ struct RestingPartitionTests {
         #expect(try reader.served() == [7, 3])
     }
 
-    @Test func `one that has another leader says so at once`() throws {
+    @Test func `a leader change on an idle partition completes a delayed fetch immediately`() throws
+    {
         let reader = try open()
         try reader.fetch()
         try partition(7).apply(
@@ -175,7 +182,9 @@ struct RestingPartitionTests {
         #expect(try reader.answer()?.map(\.errorCode) == [.notLeaderOrFollower])
     }
 
-    @Test func `one that changed while a fetch waited is told by the next`() throws {
+    @Test func `a high watermark that moves during a delayed fetch is sent in the next response`()
+        throws
+    {
         let reader = try open(replica: 2, isr: [1, 2])
         let flusher = try #require(try partition(7).directory.flusher as? VirtualFlusher)
         flusher.latency = .milliseconds(10)
@@ -187,7 +196,9 @@ struct RestingPartitionTests {
         }
     }
 
-    @Test func `one that wakes ends each fetch under way`() throws {
+    @Test func `a write to an idle partition completes every in-flight fetch of the session`()
+        throws
+    {
         let reader = try open()
         try reader.fetch()
         try reader.fetch()
@@ -195,7 +206,7 @@ struct RestingPartitionTests {
         #expect(try [reader.served(), reader.served()] == [[7], [7]])
     }
 
-    @Test func `none is lost to a fetch whose session is evicted`() throws {
+    @Test func `a delayed fetch still returns new records after its session is evicted`() throws {
         let reader = try open()
         try reader.fetch()
         shard.sessions.remove(reader.request.sessionID)
@@ -203,8 +214,10 @@ struct RestingPartitionTests {
         #expect(try reader.served() == [7])
     }
 
-    /// Seed 1362: the follower has cut its log, and may not say so before its checkpoint is written.
-    @Test func `one that has diverged promises nothing when the place of that is deleted`() throws {
+    /// Regression test for simulation seed 1362. The follower has truncated its log but may not send its new fetch
+    /// offset until its checkpoint is written.
+    @Test func `a diverged follower's offset is not counted after the log start passes it`() throws
+    {
         let reader = try open(replica: 2)
         let partition = try partition(7)
         partition.apply(
@@ -220,7 +233,9 @@ struct RestingPartitionTests {
         #expect(partition.leader?.acknowledgedEnd(of: 2) == nil)
     }
 
-    @Test func `one wakes for a follower who had opened the session as a consumer`() throws {
+    @Test func `a follower gets new records in a fetch session that it opened as a consumer`()
+        throws
+    {
         let reader = try open(isr: [1, 2])
         reader.request.replicaID = 2
         try reader.fetch()
@@ -231,14 +246,15 @@ struct RestingPartitionTests {
         #expect(try reader.served() == [7])
     }
 
-    @Test func `none rests for a follower that is not in sync`() throws {
+    @Test func `all partitions are read on every fetch of an out-of-sync follower`() throws {
         let reader = try open(replica: 2)
         let before = readCount
         try reader.fetch()
         #expect(readCount - before == 50)
     }
 
-    @Test func `none has a quiet follower seem to lag at its next record`() throws {
+    @Test func `a follower of an idle partition is not seen as lagging at the next append`() throws
+    {
         let reader = try open(replica: 2, isr: [1, 2])
         let before = readCount
         for _ in 0..<120 {

@@ -7,10 +7,10 @@ import Testing
 
 @testable import Broker
 
-@Suite("Segments that go")
+@Suite("Segment deletion")
 struct ShardUpkeepTests {
-    /// A sync that failed is not told again by the next one.
-    @Test func `fail their directory if what they alone told cannot be synced`() throws {
+    /// The kernel reports a sync error only once, so a retry cannot prove that the data is durable.
+    @Test func `a failed sync before segment deletion takes the log directory offline`() throws {
         let loop = VirtualLoop()
         let node = try Node(on: loop)
         let disk = try #require(node.world.fileSystem as? MemoryFileSystem)
@@ -44,10 +44,10 @@ struct ShardUpkeepTests {
     }
 }
 
-@Suite("A log that was cut")
+@Suite("Recovery point after truncation")
 struct RecoveryPointTests {
-    /// Two rounds of writing the checkpoint files are under way.
-    @Test func `waits for the newest recovery point that is on its way to the disk`() throws {
+    /// Two checkpoint writes are in flight when the log is truncated.
+    @Test func `a truncated log waits for a checkpoint that starts after the truncation`() throws {
         let replica = try VirtualReplica(1)
         let (shard, log) = (replica.shard, replica.partition.log)
         let id = replica.directories[0].id

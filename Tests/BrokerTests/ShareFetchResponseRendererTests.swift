@@ -9,7 +9,7 @@ import WireMessages
 
 @testable import Broker
 
-@Suite("The share fetch answer written around its records")
+@Suite("ShareFetchResponseRenderer")
 struct ShareFetchResponseRendererTests {
     private let topics = [1, 2].map { TopicID(UUID(high: 7, low: $0)) }
 
@@ -56,7 +56,9 @@ struct ShareFetchResponseRendererTests {
     }
 
     @Test(arguments: Int16(1)...2)
-    func `is what the generated message would be`(version: Int16) throws {
+    func `the rendered ShareFetch response is byte-identical to the generated encoder's`(
+        version: Int16
+    ) throws {
         let pieces = try ShareFetchResponseRenderer.render(
             .init(correlationID: 77, lock: .seconds(30), pause: .milliseconds(5)), partitions,
             nodes: [.init(id: 3, host: "three", port: 9092, rack: nil)])

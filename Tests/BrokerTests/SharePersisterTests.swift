@@ -8,11 +8,11 @@ import WireMessages
 
 @testable import Broker
 
-@Suite("Requests about the state of share groups")
+@Suite("SharePersister")
 struct SharePersisterTests {
     private typealias Request = DeleteShareGroupStateRequest
 
-    /// A broker that knows of no cluster.
+    /// Creates a shard that has no cluster metadata.
     private func begin(_ loop: VirtualLoop) throws -> Shard {
         Shard(
             index: 0, loop: loop, node: try Node(on: loop),
@@ -29,7 +29,9 @@ struct SharePersisterTests {
             ])
     }
 
-    @Test func `are answered for each partition when their time is over`() throws {
+    @Test func `a timed-out share state request fails each partition as coordinator unavailable`()
+        throws
+    {
         let loop = VirtualLoop()
         let shard = try begin(loop)
         var responses: [DeleteShareGroupStateResponse] = []
@@ -46,11 +48,13 @@ struct SharePersisterTests {
         #expect(shard.sharePersister.waitingCount == 0)
     }
 
-    @Test func `have room for whatever a partition has in delivery`() {
+    @Test func `the share coordinator's batch limit covers a share partition's in-flight state`() {
         #expect(SharePartition.runsMax <= ShareStateShard.batchesMax)
     }
 
-    @Test func `are answered at once where too many wait, or nothing is asked`() throws {
+    @Test func `a share state request completes immediately if it is empty or the queue is full`()
+        throws
+    {
         let loop = VirtualLoop()
         let shard = try begin(loop)
         var answers = 0

@@ -6,7 +6,7 @@ import Testing
 
 @testable import Broker
 
-@Suite("Share fetches that wait at a partition")
+@Suite("Delayed share fetches of a partition")
 struct ShareQueueTests {
     private func watch() throws -> ShareWatch {
         let loop = VirtualLoop()
@@ -22,7 +22,9 @@ struct ShareQueueTests {
         return ShareWatch(operation: LoopBound(operation, on: loop), round: 1)
     }
 
-    @Test func `are woken in their order, but not before there is something new for them`() throws {
+    @Test func `delayed share fetches wake in order and only after a change they have not seen`()
+        throws
+    {
         var queue = ShareQueue()
         let (first, second, third) = (try watch(), try watch(), try watch())
         queue.add(first, seen: 1)
@@ -36,7 +38,7 @@ struct ShareQueueTests {
         #expect(queue.isEmpty)
     }
 
-    @Test func `are forgotten when they were answered, however many there were`() throws {
+    @Test func `cancelled share fetches are removed from the wait queue`() throws {
         var queue = ShareQueue()
         let watch = try watch()
         watch.cancel()

@@ -3,9 +3,10 @@ import Testing
 
 @testable import Broker
 
-@Suite("The watch over a disk that is syncing")
+@Suite("Disk stall detection")
 struct StallWatchTests {
-    /// Whether the disk was overdue at each look, in seconds. The limit is 5 s, the largest gap 2 s.
+    /// Returns whether the disk counts as stalled at each check. Times are in seconds. The stall limit is 5 s and the
+    /// maximum gap between checks is 2 s.
     private func verdicts(_ looks: [(busySince: Int64?, now: Int64)]) -> [Bool] {
         var watch = StallWatch(limit: .seconds(5), gapMax: .seconds(2))
         return looks.map { look in
@@ -15,33 +16,33 @@ struct StallWatchTests {
         }
     }
 
-    @Test func `finds a sync overdue that it has watched for longer than the limit`() {
+    @Test func `a sync that is observed for longer than the limit is reported as a stall`() {
         let seen = verdicts((Int64(1)...7).map { (1, $0) })
         #expect(seen == [false, false, false, false, false, false, true])
     }
 
-    @Test func `does not blame the disk for the time in which the process was stopped`() {
+    @Test func `time during which the process was paused does not count as a disk stall`() {
         #expect(verdicts([(1, 2), (1, 60), (nil, 61)]) == [false, false, false])
     }
 
-    @Test func `blames a disk that goes on not answering after the process was stopped`() {
+    @Test func `a sync that still hangs after a process pause is reported as a stall`() {
         let seen = verdicts([(1, 60), (1, 61), (1, 62), (1, 63), (1, 64)])
         #expect(seen == [false, false, false, false, true])
     }
 
-    @Test func `reports only the first of several equally slow syncs as a stall`() {
+    @Test func `only the first of several equally slow syncs is reported as a stall`() {
         let seen = verdicts((Int64(0)..<80).map { ($0 / 8 * 8, $0) })
         #expect(seen[..<8].contains(true))
         #expect(!seen[8...].contains(true))
     }
 
-    @Test func `returns to the configured stall limit after a minute of fast syncs`() {
+    @Test func `the configured stall limit applies again after a minute of fast syncs`() {
         let first: [(busySince: Int64?, now: Int64)] = (Int64(0)..<8).map { (0, $0) }
         let second: [(busySince: Int64?, now: Int64)] = (Int64(70)...76).map { (70, $0) }
         #expect(verdicts(first + [(nil, 8)] + second).last == true)
     }
 
-    @Test func `begins anew with each sync`() {
+    @Test func `the stall timer restarts with each sync`() {
         #expect(!verdicts((Int64(1)...40).map { ($0 / 5 * 5, $0) }).contains(true))
     }
 }

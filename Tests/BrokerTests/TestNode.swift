@@ -7,7 +7,7 @@ import TestSupport
 @testable import Broker
 
 extension Node {
-    /// A broker with nothing on its disk, whose loops are all one.
+    /// Creates a broker with an empty in-memory disk that uses `loop` for both data and metadata.
     convenience init(on loop: any Loop, _ settings: [String] = []) throws {
         let lines = [
             "process.roles=broker", "node.id=1", "listeners=PLAINTEXT://localhost:9092",

@@ -5,9 +5,10 @@ import Model
 @testable import Broker
 
 extension Shard {
-    /// Hears of a topic whose partitions lie on brokers 1 and 2, and are led by the first of `isr`.
+    /// Applies the metadata of a new topic whose partitions have replicas on brokers 1 and 2. The first broker in `isr`
+    /// is the leader.
     ///
-    /// - Parameter directory: where the metadata has the replicas of broker 1.
+    /// - Parameter directory: The log directory that the metadata assigns to the replicas of broker 1.
     func hear(
         of name: Identifier, _ id: TopicID, partitionCount: Int32 = 1, isr: [Int32],
         in directory: DirectoryID = .unassigned

@@ -9,17 +9,18 @@ import Testing
 
 @testable import Broker
 
-/// One replica on a loop and a disk in memory, with two log directories that have threads of their own. It leads.
+/// A test fixture for one replica, initially the leader, with a virtual event loop and an in-memory disk. Each of its
+/// two log directories has its own flusher.
 struct VirtualReplica {
     let loop = VirtualLoop()
     let disk: MemoryFileSystem
-    /// What syncs each directory.
+    /// The flusher of each log directory.
     let flushers: [VirtualFlusher]
     let directories: [LogDirectoryHandle]
     let shard: Shard
     let partition: Partition
 
-    /// - Parameter count: batches of a record each, all on the disk.
+    /// - Parameter count: The number of single-record batches to append and sync.
     init(_ count: Int, _ settings: [String] = []) throws {
         let node = try Node(on: loop, settings)
         disk = try #require(node.world.fileSystem as? MemoryFileSystem)
@@ -64,14 +65,14 @@ struct VirtualReplica {
         return try builder.finish()
     }
 
-    /// Adds a record, as its leader.
+    /// Appends one record as the leader.
     func append() throws {
         try Self.append(Int(partition.log.logEndOffset.rawValue), to: partition.log)
         partition.leader?.appended(upTo: partition.log.logEndOffset)
         partition.syncIfNeeded()
     }
 
-    /// Another leadership begins. The replica is alone in the ISR if it leads.
+    /// Starts a new leader epoch. If this replica (broker 1) is the leader, it is the only ISR member.
     func lead(by leader: BrokerID, in epoch: LeaderEpoch) {
         partition.apply(
             AssignedState(
@@ -79,7 +80,7 @@ struct VirtualReplica {
                 replicas: [1, 2, 3], inSyncReplicas: leader == 1 ? [1] : [1, 2, 3]))
     }
 
-    /// Copies and removed logs that lie in the directories.
+    /// Returns the names of the partition's future-replica and deleted-log directories.
     func remains() throws -> [String] {
         try directories.flatMap { try disk.list($0.path).map(\.name) }
             .filter { $0.hasPrefix("orders-0.") }

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Bytes")
 struct BytesTests {
-    @Test func `what a writer wrote a reader reads`() throws {
+    @Test func `values written by ByteWriter round-trip through ByteReader`() throws {
         var writer = ByteWriter(capacity: 1)
         let longs: [Int64] = [0, 1, -1, 63, -64, 64, .max, .min, 1 << 40]
         let ints: [Int32] = [0, 1, -1, 63, -64, 64, .max, .min]
@@ -29,7 +29,7 @@ struct BytesTests {
         try reader.finish()
     }
 
-    @Test func `a reader refuses what is not there`() {
+    @Test func `ByteReader throws on truncated or malformed input`() {
         var reader = ByteReader([1, 2, 3])
         #expect(throws: DecodeError.truncated(needed: 4, available: 3)) { try reader.int32() }
         #expect(throws: DecodeError.invalidLength(-1)) { try reader.bytes(-1) }
@@ -42,7 +42,8 @@ struct BytesTests {
         #expect(throws: DecodeError.invalidUTF8) { try text.string(2) }
     }
 
-    @Test func `a varint ends where its bytes end`() throws {
+    @Test func `reading a varint consumes exactly its bytes and throws if it is truncated`() throws
+    {
         for value in [0, 63, 64, 8191, 8192, .max] as [Int32] {
             var writer = ByteWriter()
             writer.varint(value)
@@ -55,7 +56,7 @@ struct BytesTests {
         }
     }
 
-    @Test func `sizes of varints are what writing them takes`() {
+    @Test func `the computed size of a varint equals its encoded size`() {
         for shift in 0..<32 {
             for delta in [-1, 0, 1] {
                 let value = Int32(truncatingIfNeeded: (1 << shift) + delta)
@@ -69,14 +70,15 @@ struct BytesTests {
         }
     }
 
-    @Test func `CRC-32C is the standard one, in each way that the processor has`() {
+    @Test func `every CRC-32C implementation that the CPU supports returns the standard checksum`()
+    {
         #expect(CRC32C.checksum(Array("123456789".utf8)) == 0xe306_9283)
         var bytes: [UInt8] = []
         for n in 0..<80_000 { bytes.append(UInt8(truncatingIfNeeded: n &* 31 ^ (n / 7))) }
-        // Around the steps of each way to sum.
+        // Lengths around the block sizes of each implementation.
         let long = [12_287, 12_288, 12_289, 19_999, 28_671, 28_672, 28_679, 57_344, 79_000]
         for length in [0, 1, 7, 8, 9, 255, 767, 768, 769, 1023, 1024, 1031, 1280, 4096] + long {
-            // At each place in a word, and each word of a cache line.
+            // Cover every alignment within a word, and every word of a cache line.
             for start in stride(from: 0, to: 72, by: 9) {
                 unsafe bytes.withUnsafeBytes { all in
                     let part = unsafe UnsafeRawBufferPointer(rebasing: all[start..<start + length])
@@ -89,7 +91,7 @@ struct BytesTests {
         }
     }
 
-    @Test func `a slice keeps its block alive and knows its place`() throws {
+    @Test func `a slice of a slice reads and overwrites at the correct positions`() throws {
         var reader = ByteReader(SharedBytes([9, 8, 0, 0, 0, 7, 6])[1..<7])
         #expect(try reader.int8() == 8)
         let rest = try reader.bytes(5)
@@ -99,8 +101,8 @@ struct BytesTests {
         #expect(rest.suffix(from: 3).array == [0xff, 0xff])
     }
 
-    /// Of RFC 4648 §10, and what is none.
-    @Test func `bytes are text and bytes again`() {
+    /// Uses the test vectors of RFC 4648 §10, and invalid inputs.
+    @Test func `base64 round-trips valid text and rejects invalid text`() {
         let texts = [
             "", "Zg==", "Zm8=", "Zm9v", "Zm9vYg==", "Zm9vYmE=", "Zm9vYmFy", "+/+/",
         ]
@@ -112,7 +114,7 @@ struct BytesTests {
         }
     }
 
-    @Test func `are told as base64 for addresses, which has no padding`() {
+    @Test func `URL-safe base64 round-trips without padding and rejects invalid text`() {
         for text in ["", "Zg", "Zm8", "Zm9v", "-_-_"] {
             #expect(SharedBytes(base64URL: text)?.base64URL == text)
         }

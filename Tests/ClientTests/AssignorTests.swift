@@ -5,7 +5,7 @@ import Testing
 
 @testable import Client
 
-@Suite("An assignor of classic groups")
+@Suite("Classic group assignors")
 struct AssignorTests {
     func member(
         _ id: Identifier, _ topics: [Identifier] = ["t"], owns: [TopicPartition] = [],
@@ -20,28 +20,30 @@ struct AssignorTests {
         numbers.map { TopicPartition(topic, $0) }
     }
 
-    @Test func `of ranges gives neighbours, the first members one more`() {
+    @Test
+    func `the range assignor assigns contiguous partitions and gives the first members one extra`()
+    {
         let shares = Assignor.range.assign(
             [member("b"), member("a", ["t", "u"])], counts: ["t": 5, "u": 2])
         #expect(shares["a"] == t(0, 1, 2) + t(0, 1, topic: "u"))
         #expect(shares["b"] == t(3, 4))
     }
 
-    @Test func `of ranges keeps static members in their place`() {
+    @Test func `the range assignor orders static members by instance ID`() {
         let shares = Assignor.range.assign(
             [member("a", instance: "2"), member("z", instance: "1"), member("0")],
             counts: ["t": 3])
         #expect(shares == ["z": t(0), "a": t(1), "0": t(2)])
     }
 
-    @Test func `in a circle passes over who does not read a topic`() {
+    @Test func `the round-robin assignor skips members that do not subscribe to a topic`() {
         let shares = Assignor.roundRobin.assign(
             [member("a", ["t", "u"]), member("b")], counts: ["t": 3, "u": 2])
         #expect(shares["a"] == t(0, 2) + t(0, 1, topic: "u"))
         #expect(shares["b"] == t(1))
     }
 
-    @Test func `that is sticky moves only what it must`() {
+    @Test func `the sticky assignor moves only the partitions needed for balance`() {
         let shares = Assignor.sticky.assign(
             [member("a", owns: t(0, 2, 4)), member("b", owns: t(1, 3, 5)), member("c")],
             counts: ["t": 6])
@@ -50,7 +52,8 @@ struct AssignorTests {
         #expect(Set(shares["b"] ?? []).isSubset(of: t(1, 3, 5)))
     }
 
-    @Test func `that is cooperative gives nobody what another still reads`() {
+    @Test func `the cooperative assignor does not reassign a partition until its owner revokes it`()
+    {
         let members = [member("a", owns: t(0, 1, 2, 3)), member("b")]
         let first = Assignor.cooperativeSticky.assign(members, counts: ["t": 4])
         #expect(first["a"]?.count == 2)
@@ -62,7 +65,7 @@ struct AssignorTests {
         #expect(second["b"]?.count == 2)
     }
 
-    @Test func `believes the newer of two owners, and neither of two equals`() {
+    @Test func `a contested partition goes to the newer generation and has no owner on a tie`() {
         let newer = Assignor.sticky.assign(
             [
                 member("a", owns: t(0), generation: 1), member("b", owns: t(0), generation: 2),
@@ -73,7 +76,9 @@ struct AssignorTests {
     }
 
     @Test(arguments: [Assignor.range, .sticky, .cooperativeSticky])
-    func `prefers replicas of the member's rack, as far as shares stay even`(_ assignor: Assignor) {
+    func `assignors prefer the member's rack while the assignment stays balanced`(
+        _ assignor: Assignor
+    ) {
         let members = [member("a", rack: "y"), member("b", rack: "x")]
         let racks: [Set<Identifier>] = [["x"], ["x"], ["y", "x"], ["y"]]
         let shares = assignor.assign(members, counts: ["t": 4], racks: ["t": racks])
@@ -83,7 +88,7 @@ struct AssignorTests {
         #expect(far.mapValues(\.count) == ["a": 2, "b": 2])
     }
 
-    @Test func `of ranges gives the same numbers of topics that are read together, near or not`() {
+    @Test func `the range assignor keeps co-partitioned topics aligned regardless of racks`() {
         let members = [member("a", ["t", "u"], rack: "x"), member("b", ["t", "u"], rack: "y")]
         let shares = Assignor.range.assign(
             members, counts: ["t": 2, "u": 2], racks: ["t": [["y"], ["x"]], "u": [["x"], ["y"]]])
@@ -93,14 +98,14 @@ struct AssignorTests {
         #expect(alike == ["a": t(1) + t(1, topic: "u"), "b": t(0) + t(0, topic: "u")])
     }
 
-    @Test func `knows no partitions of a topic that is not there`() {
+    @Test func `assignors assign no partitions for a nonexistent topic`() {
         for assignor in Assignor.allCases {
             #expect(assignor.assign([member("a", ["gone"])], counts: [:]) == ["a": []])
         }
     }
 
     @Test(arguments: Assignor.allCases, 0..<40 as Range<UInt64>)
-    func `shares out everything once, whatever members read`(
+    func `assignors assign every partition exactly once for random subscriptions`(
         _ assignor: Assignor, _ seed: UInt64
     ) {
         var random = PRNG(seed: seed)
@@ -115,7 +120,7 @@ struct AssignorTests {
         let racks = counts.mapValues { count in
             (0..<count).map { _ -> Set<Identifier> in ["r\(random.below(3))"] }
         }
-        // Cooperative rounds go on until nothing moves.
+        // A cooperative assignment needs several rebalances to converge.
         for round in 1...4 {
             let shares = assignor.assign(members, counts: counts, racks: racks)
             var seen: Set<TopicPartition> = []
@@ -136,7 +141,8 @@ struct AssignorTests {
     }
 
     @Test(arguments: 0..<40 as Range<UInt64>)
-    func `that is sticky is even when all read the same, and keeps still then`(_ seed: UInt64) {
+    func `the sticky assignment is balanced and stable for identical subscriptions`(_ seed: UInt64)
+    {
         var random = PRNG(seed: seed)
         let counts: [Identifier: Int32] = [
             "t": Int32(random.below(30)), "u": Int32(random.below(9)),
@@ -157,9 +163,9 @@ struct AssignorTests {
         #expect(Assignor.sticky.assign(settled, counts: counts) == shares)
     }
 
-    // MARK: Bytes
+    // MARK: Consumer protocol encoding
 
-    @Test func `reads the bytes that Java's consumer sends`() throws {
+    @Test func `a subscription encoded by the Java consumer is decoded`() throws {
         // Version 1 of a subscription to `foo`, with foo-0 owned and no user data.
         let bytes: [UInt8] =
             [0, 1, 0, 0, 0, 1, 0, 3] + Array("foo".utf8) + [0xFF, 0xFF, 0xFF, 0xFF]
@@ -171,7 +177,7 @@ struct AssignorTests {
         #expect(read.generation == -1)
     }
 
-    @Test func `writes an assignment as Java's consumer does`() {
+    @Test func `an assignment is encoded with the same bytes as in the Java consumer`() {
         let bytes = ConsumerProtocol.assignment(t(0, 1, topic: "foo"))
         #expect(
             bytes.array
@@ -180,7 +186,9 @@ struct AssignorTests {
     }
 
     @Test(arguments: Assignor.allCases)
-    func `reads what it wrote`(_ assignor: Assignor) throws {
+    func `a subscription round-trips through the consumer protocol encoding`(_ assignor: Assignor)
+        throws
+    {
         let owned = t(3, 5) + t(1, topic: "u")
         let bytes = ConsumerProtocol.subscription(
             topics: ["t", "u"], owned: owned, generation: 6, rack: "r", for: assignor)
@@ -195,7 +203,7 @@ struct AssignorTests {
         #expect(read.rack == "r")
     }
 
-    @Test func `survives any bytes of a stranger`() {
+    @Test func `decoding random bytes as a subscription or assignment never traps`() {
         var random = PRNG(seed: 11)
         for _ in 0..<3_000 {
             let bytes = (0..<random.below(60)).map { _ in UInt8(truncatingIfNeeded: random.next()) }
@@ -205,7 +213,7 @@ struct AssignorTests {
                         id: "m", instanceID: nil, metadata: SharedBytes(bytes), assignor: assignor)
                     _ = try ConsumerProtocol.partitions(SharedBytes(bytes))
                 } catch {
-                    // Most are refused; none may trap.
+                    // Most inputs throw. The test only requires that none traps.
                     continue
                 }
             }

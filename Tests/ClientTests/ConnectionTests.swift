@@ -6,7 +6,7 @@ import Testing
 import Wire
 import WireMessages
 
-@Suite("The client's connections")
+@Suite("Client connections")
 struct ConnectionTests {
     func ask(_ play: inout Play, _ to: Destination = .any, limit: Duration = .seconds(5)) -> CallID
     {
@@ -14,7 +14,7 @@ struct ConnectionTests {
             OutgoingRequest(DescribeClusterRequest()), to: to, within: limit, now: play.now)
     }
 
-    @Test func `carry a call to the node it names`() throws {
+    @Test func `a call addressed to a node is sent to that node`() throws {
         var play = Play(Play.Cluster())
         let id = ask(&play, .node(3))
         try play.run()
@@ -24,7 +24,7 @@ struct ConnectionTests {
         #expect(play.answers[id] == .some(nil))
     }
 
-    @Test func `are kept under the node's name when a configured server turns out to be one`()
+    @Test func `a bootstrap connection is reused for the node with the same address`()
         throws
     {
         var play = Play(Play.Cluster())
@@ -34,7 +34,9 @@ struct ConnectionTests {
         #expect(play.connectCount == 1)
     }
 
-    @Test func `look for a node that is not there, now and then`() throws {
+    @Test func `a call to an unknown node refreshes metadata with backoff until the node appears`()
+        throws
+    {
         var play = Play(Play.Cluster())
         _ = ask(&play, .node(9))
         try play.pass(.seconds(2))
@@ -45,7 +47,7 @@ struct ConnectionTests {
         #expect(play.asked.map(\.node) == [9])
     }
 
-    @Test func `fail a call with one sentence when nobody can be reached`() throws {
+    @Test func `a call fails as unreachable when no server accepts connections`() throws {
         var cluster = Play.Cluster()
         cluster.unreachable = [1, 2, 3]
         var play = Play(cluster)
@@ -58,7 +60,7 @@ struct ConnectionTests {
         #expect(play.connectCount < 40, "attempts keep apart")
     }
 
-    @Test func `that bring no answer are told from those that cannot be made`() throws {
+    @Test func `a call fails as unanswered when the server accepts connections but hangs`() throws {
         var cluster = Play.Cluster()
         cluster.hanging = [1]
         var play = Play(cluster)
@@ -67,7 +69,7 @@ struct ConnectionTests {
         #expect(play.answers[id] == .unanswered(servers: ["h:9001"], limit: .seconds(5)))
     }
 
-    @Test func `are tried again for a call whose connection breaks`() throws {
+    @Test func `a call is retried after its connection breaks`() throws {
         var play = Play(Play.Cluster())
         let id = ask(&play, .node(2))
         try play.run()
@@ -79,7 +81,7 @@ struct ConnectionTests {
         #expect(play.answers[id] == .some(nil))
     }
 
-    @Test func `to configured servers are tried again while the nodes known before are no more`()
+    @Test func `the client reconnects to the bootstrap servers when all known nodes are gone`()
         throws
     {
         var play = Play(Play.Cluster())
@@ -98,7 +100,9 @@ struct ConnectionTests {
         #expect(play.asked.map(\.node) == [1])
     }
 
-    @Test func `end when an answer does not come in time`() throws {
+    @Test func `a request timeout closes the connection and the call retries until its deadline`()
+        throws
+    {
         var configuration = Play.configuration
         configuration.requestTimeout = .seconds(2)
         var play = Play(Play.Cluster(), configuration: configuration)
@@ -112,7 +116,7 @@ struct ConnectionTests {
         #expect(cause?.contains("no answer to DescribeCluster") == true)
     }
 
-    @Test func `end when an answer belongs to no question`() throws {
+    @Test func `a response with an unexpected correlation ID closes the connection`() throws {
         var play = Play(Play.Cluster())
         _ = ask(&play, .node(2))
         try play.run()
@@ -126,7 +130,7 @@ struct ConnectionTests {
         #expect(play.open.count == before - 1)
     }
 
-    @Test func `ask for versions the way an older server understands`() throws {
+    @Test func `the client retries ApiVersions with a lower version for an older server`() throws {
         var play = Play(Play.Cluster())
         _ = ask(&play)
         play.core.advance(to: play.now)
@@ -161,7 +165,7 @@ struct ConnectionTests {
         #expect(try RequestHeader(request: &again).requestApiVersion == 2)
     }
 
-    @Test func `refuse what the server does not offer`() throws {
+    @Test func `a call fails when the server supports no common API version`() throws {
         var cluster = Play.Cluster()
         cluster.versions = [.describeCluster: 9...9]
         var play = Play(cluster)
@@ -171,7 +175,9 @@ struct ConnectionTests {
             play.answers[id] == .unsupportedVersion(api: "DescribeCluster", peer: "h:9001"))
     }
 
-    @Test func `say at once that a listener is a controller's`() throws {
+    @Test func `a call fails immediately when a broker client connects to a controller listener`()
+        throws
+    {
         var cluster = Play.Cluster()
         cluster.missing = [.metadata]
         var play = Play(cluster)
@@ -184,7 +190,7 @@ struct ConnectionTests {
         #expect(message?.hasPrefix("h:9001 is a controller's listener") == true)
     }
 
-    @Test func `go to another server when one hangs`() throws {
+    @Test func `a call goes to another bootstrap server when one hangs`() throws {
         var configuration = ClientConfiguration(
             bootstrapServers: (1...3).map { ServerAddress(host: "h", port: 9_000 + $0) })
         configuration.requestTimeout = .seconds(30)
@@ -199,8 +205,8 @@ struct ConnectionTests {
         }
     }
 
-    /// A container that was killed takes its address along: no reset comes, and the name server is slow too.
-    @Test func `go to another server when one does not even refuse`() throws {
+    /// A killed container's address disappears: connection attempts get no TCP reset, and DNS lookups are slow too.
+    @Test func `a call goes to another bootstrap server when a connection attempt stalls`() throws {
         for missing: Set<BrokerID> in [[1, 2], [1, 3], [2, 3]] {
             var cluster = Play.Cluster()
             cluster.gone = missing
@@ -212,7 +218,7 @@ struct ConnectionTests {
             try play.pass(.seconds(4))
             #expect(play.asked.count == 1, "\(missing)")
             #expect(missing.isDisjoint(with: play.asked.map(\.node)))
-            // What can go nowhere else waits for the one it names, as long as it may.
+            // A call addressed to a specific node waits for that node until its deadline.
             let id = ask(&play, .node(missing.sorted()[0]), limit: .seconds(8))
             try play.pass(.seconds(7))
             #expect(play.answers[id] == nil && play.asked.count == 1)
@@ -220,7 +226,7 @@ struct ConnectionTests {
         }
     }
 
-    @Test func `survive any bytes as an answer`() throws {
+    @Test func `random bytes in a response never crash the client`() throws {
         var random = PRNG(seed: 11)
         for _ in 0..<300 {
             var cluster = Play.Cluster()

@@ -6,7 +6,7 @@ import Testing
 import Wire
 import WireMessages
 
-@Suite("A consumer in a group that the coordinator assigns")
+@Suite("Consumer group protocol (KIP-848)")
 struct ConsumerGroupTests {
     static let t0 = TopicPartition("t", 0)
     static let t1 = TopicPartition("t", 1)
@@ -22,7 +22,8 @@ struct ConsumerGroupTests {
         return play
     }
 
-    @Test func `names everything when it joins, and afterwards only what has changed`() throws {
+    @Test func `the first heartbeat contains all fields and later heartbeats only changes`() throws
+    {
         var play = try play { $0.remoteAssignor = "range" }
         let join = try play.answerMember(epoch: 4, assigned: [0, 1])
         #expect(join.memberEpoch == 0)
@@ -32,7 +33,7 @@ struct ConsumerGroupTests {
         #expect(join.rebalanceTimeoutMs == 300_000)
         #expect(join.topicPartitions == [])
         #expect(play.rebalances == [.assigned([Self.t0, Self.t1])])
-        // The receipt goes at once.
+        // The member acknowledges the assignment immediately.
         let receipt = try play.answerMember(epoch: 4)
         #expect(receipt.memberEpoch == 4)
         #expect(receipt.subscribedTopicNames == nil)
@@ -43,7 +44,7 @@ struct ConsumerGroupTests {
         #expect(play.core.position(of: Self.t1) == 5)
     }
 
-    @Test func `gives a partition up and says so, without stopping the rest`() throws {
+    @Test func `a member revokes one partition and reports it while keeping the others`() throws {
         var play = try play()
         try play.answerMember(epoch: 1, assigned: [0, 1])
         try play.answerMember(epoch: 1)
@@ -52,7 +53,7 @@ struct ConsumerGroupTests {
         #expect(try play.poll().count == 1)
         try play.pass(.milliseconds(5_100))
         try play.answerMember(epoch: 1, assigned: [0])
-        // Nothing is said while the application works on a record of t-1.
+        // The member does not report the revocation while the application processes a record of t-1.
         try play.pass(.milliseconds(5_100))
         #expect(try play.answerMember(epoch: 1).topicPartitions == nil)
         _ = try play.poll()
@@ -63,7 +64,7 @@ struct ConsumerGroupTests {
         #expect(play.core.assignment == [Self.t0])
     }
 
-    @Test func `hands out nothing more of what it gives up, for it has dropped what came before`()
+    @Test func `a revoked partition returns no buffered or in-flight records`()
         throws
     {
         var play = try play()
@@ -72,7 +73,7 @@ struct ConsumerGroupTests {
         try play.answerCommitted(5)
         try play.answerFetch([Play.batch(at: 5, ["a"])], only: 0)
         #expect(try play.poll().count == 1)
-        // While the application works on that, a record of t-1 comes, and another is on its way.
+        // While the application processes that record, a record of t-1 is buffered and another fetch is in flight.
         try play.answerFetch([Play.batch(at: 5, ["b"])], only: 1)
         try play.pass(.milliseconds(5_100))
         try play.answerMember(epoch: 1, assigned: [])
@@ -81,7 +82,7 @@ struct ConsumerGroupTests {
         #expect(try play.answerCommit() == ["t-0=6@1"])
     }
 
-    @Test func `says everything again when an answer is lost, for it may have told of partitions`()
+    @Test func `a member sends a full heartbeat after a heartbeat response is lost`()
         throws
     {
         var play = try play()
@@ -89,7 +90,7 @@ struct ConsumerGroupTests {
         try play.answerMember(epoch: 1)
         try play.answerCommitted(5)
         try play.pass(.milliseconds(5_100))
-        // The coordinator has given it the other partition, and dies before it says so.
+        // The coordinator assigns the other partition but crashes before it responds.
         _ = try play.question(ConsumerGroupHeartbeatRequest.self)
         play.cluster.unreachable = [1]
         play.breakConnections(to: 1)
@@ -110,14 +111,14 @@ struct ConsumerGroupTests {
     @Test(arguments: [
         ErrorCode.coordinatorNotAvailable, .notCoordinator, .coordinatorLoadInProgress,
     ])
-    func `says everything again when the coordinator could not say what became of it`(
+    func `a member sends a full heartbeat after a retriable coordinator error`(
         _ code: ErrorCode
     ) throws {
         var play = try play()
         try play.answerMember(epoch: 1, assigned: [0])
         try play.answerCommitted(5)
         try play.answerMember(code)
-        // It has news to tell, and does not knock at a busy door all the time.
+        // The member backs off even though it has a change to report.
         #expect(!play.isAsking(.consumerGroupHeartbeat))
         try play.pass(.milliseconds(300))
         if play.isAsking(.findCoordinator) { try play.answerCoordinator() }
@@ -129,7 +130,7 @@ struct ConsumerGroupTests {
         #expect(try play.answerMember(epoch: 1).subscribedTopicNames == nil)
     }
 
-    @Test func `begins anew under its id when it is fenced`() throws {
+    @Test func `a fenced member rejoins with the same member ID at epoch 0`() throws {
         var play = try play()
         let joined = try play.answerMember(epoch: 7, assigned: [0])
         try play.answerMember(epoch: 7)
@@ -143,7 +144,7 @@ struct ConsumerGroupTests {
         #expect(again.subscribedTopicNames == ["t"])
     }
 
-    @Test func `commits again with the epoch it has come to`() throws {
+    @Test func `a commit with a stale member epoch is retried with the new epoch`() throws {
         var play = try play()
         try play.answerMember(epoch: 1, assigned: [0])
         play.core.commit([Self.t0: CommittedOffset(6)], wish: 3, within: .seconds(9), now: play.now)
@@ -157,7 +158,7 @@ struct ConsumerGroupTests {
         #expect(play.commits[3] == .some(nil))
     }
 
-    @Test func `says goodbye, or only until later if it is static`() throws {
+    @Test func `a member leaves with epoch -1, or with epoch -2 if it is static`() throws {
         for (instance, epoch) in [(nil, -1), ("i", -2)] as [(Identifier?, Int32)] {
             var play = try play { $0.instanceID = instance }
             try play.answerMember(epoch: 1, assigned: [])
@@ -170,7 +171,7 @@ struct ConsumerGroupTests {
         }
     }
 
-    @Test func `leaves matching of its pattern to the coordinator`() throws {
+    @Test func `a pattern subscription is sent to the coordinator for matching`() throws {
         var play = Play.group(topics: ["t": [1, 1]]) { $0.groupProtocol = .consumer }
         try play.core.subscribe(.pattern("t.*"), now: play.now)
         try play.run()
@@ -180,20 +181,22 @@ struct ConsumerGroupTests {
         #expect(play.core.assignment == [Self.t1])
     }
 
-    @Test func `waits for the name of a topic that it does not know`() throws {
+    @Test func `a member defers an assignment with an unknown topic ID and rate-limits refreshes`()
+        throws
+    {
         var play = try play()
         try play.answerMember(epoch: 1, assigned: [0], topic: "new")
         #expect(play.core.assignment == [])
         let before = play.metadataCount
         try play.pass(.milliseconds(4_500))
         #expect(play.metadataCount - before <= 6, "asked again and again")
-        // The assignment changes before the name is known.
+        // The assignment changes before the topic ID is resolved.
         try play.pass(.milliseconds(600))
         try play.answerMember(epoch: 2, assigned: [1])
         #expect(play.core.assignment == [Self.t1])
     }
 
-    @Test func `tells a new subscription at once`() throws {
+    @Test func `a subscription change triggers an immediate heartbeat`() throws {
         var play = try play()
         try play.answerMember(epoch: 1, assigned: [])
         try play.core.subscribe(.topics(["t", "u"]), now: play.now)
@@ -201,7 +204,7 @@ struct ConsumerGroupTests {
         #expect(try play.answerMember(epoch: 2).subscribedTopicNames == ["t", "u"])
     }
 
-    @Test func `tells whoever polls that its instance is taken`() throws {
+    @Test func `poll throws when the static instance ID is still in use`() throws {
         var play = try play { $0.instanceID = "i" }
         try play.answerMember(.unreleasedInstanceId)
         #expect(throws: ClientError.refused(.unreleasedInstanceId, message: nil)) {

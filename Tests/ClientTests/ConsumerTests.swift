@@ -7,7 +7,7 @@ import Testing
 import Wire
 import WireMessages
 
-@Suite("The consumer")
+@Suite("Consumer")
 struct ConsumerTests {
     static let t0 = TopicPartition("t", 0)
     static let t1 = TopicPartition("t", 1)
@@ -32,7 +32,7 @@ struct ConsumerTests {
         return found
     }
 
-    @Test func `finds where to begin and reads on from there`() throws {
+    @Test func `the consumer looks up its start offset and fetches from there`() throws {
         var play = play()
         play.core.assign([(Self.t0, .reset(.earliest))])
         try play.run()
@@ -51,7 +51,9 @@ struct ConsumerTests {
         #expect(next.topics[0].partitions[0].lastFetchedEpoch == 4)
     }
 
-    @Test func `follows topics, whose partitions may come later`() throws {
+    @Test func `a followed topic's new partitions are picked up at the next metadata refresh`()
+        throws
+    {
         var play = play { $0.offsetReset = .earliest }
         try play.core.follow(.pattern("t|new"))
         try play.run()
@@ -66,7 +68,7 @@ struct ConsumerTests {
         #expect(question.topics.map(\.name) == ["t"])
         #expect(question.topics[0].partitions.map(\.partitionIndex) == [1])
         #expect(question.topics[0].partitions[0].timestamp == -2)
-        // Where it stood it goes on, though the topic is missing for a moment.
+        // The consumer keeps its position even if the topic is briefly missing from the metadata.
         #expect(play.core.position(of: Self.t0) == 11)
         play.cluster.topics["t"] = nil
         try play.pass(Play.configuration.metadataMaxAge)
@@ -74,7 +76,7 @@ struct ConsumerTests {
     }
 
     @Test
-    func `reads from the replica that the leader names, until that does not have what it wants`()
+    func `the consumer fetches from the preferred replica until its offset is out of range`()
         throws
     {
         var play = play { $0.rack = "b" }
@@ -87,7 +89,7 @@ struct ConsumerTests {
         try play.run()
         try play.answerFetch([], preferred: 2)
         #expect(play.asked.map(\.node) == [2])
-        // A follower that is behind must not take what it lacks for a loss.
+        // The fetch omits the last fetched epoch, so that a lagging follower does not report divergence.
         let near: FetchRequest = try play.asked[0].request()
         #expect(near.topics[0].partitions[0].fetchOffset == 11)
         #expect(near.topics[0].partitions[0].lastFetchedEpoch == -1)
@@ -102,11 +104,12 @@ struct ConsumerTests {
         #expect(back.topics[0].partitions[0].lastFetchedEpoch == 4)
     }
 
-    @Test func `looks who there is when the leader names a replica that it does not know`() throws {
+    @Test func `the consumer refreshes metadata when the preferred read replica is unknown`() throws
+    {
         var play = play { $0.rack = "b" }
         play.core.assign([(Self.t0, .offset(10))])
         try play.run()
-        // It has come since.
+        // Node 9 joined after the last metadata refresh.
         play.cluster.nodes.append(9)
         let count = play.metadataCount
         try play.answerFetch([], preferred: 9)
@@ -117,7 +120,7 @@ struct ConsumerTests {
         #expect(play.asked.map(\.node) == [9])
     }
 
-    @Test func `passes over records before its position and over control batches`() throws {
+    @Test func `the consumer skips control batches and records before its position`() throws {
         var play = play()
         play.core.assign([(Self.t0, .offset(11))])
         try play.run()
@@ -131,8 +134,7 @@ struct ConsumerTests {
         #expect(play.core.position(of: Self.t0) == 14)
     }
 
-    @Test func `leaves out what aborted transactions wrote, if it reads committed records`() throws
-    {
+    @Test func `a read_committed consumer skips the records of aborted transactions`() throws {
         var play = play { $0.isolationLevel = .readCommitted }
         play.core.assign([(Self.t0, .offset(0))])
         try play.run()
@@ -151,7 +153,7 @@ struct ConsumerTests {
         #expect(play.core.position(of: Self.t0) == 5)
     }
 
-    @Test func `ignores a batch that is cut off`() throws {
+    @Test func `the consumer ignores a truncated batch at the end of a fetch response`() throws {
         var play = play()
         play.core.assign([(Self.t0, .offset(0))])
         try play.run()
@@ -161,7 +163,8 @@ struct ConsumerTests {
         #expect(play.core.position(of: Self.t0) == 1)
     }
 
-    @Test func `hands out what is before a damaged batch, reports that, and tries it again`() throws
+    @Test func `the consumer returns records before a corrupt batch, then throws and refetches`()
+        throws
     {
         var play = play()
         play.core.assign([(Self.t0, .offset(0))])
@@ -182,7 +185,7 @@ struct ConsumerTests {
     }
 
     @Test(arguments: [ErrorCode.corruptMessage, .unknownServerError])
-    func `waits for what may pass, and tells if it does not`(code: ErrorCode) throws {
+    func `a transient fetch error is reported only if it persists`(code: ErrorCode) throws {
         var play = play()
         play.core.assign([(Self.t0, .offset(7))])
         try play.run()
@@ -205,7 +208,9 @@ struct ConsumerTests {
         #expect(try values(play.core.take()) == ["7=a"])
     }
 
-    @Test func `tells each time that it may not read, and reads on once it may`() throws {
+    @Test func `the consumer reports each authorization failure and resumes once authorized`()
+        throws
+    {
         var play = play()
         play.core.assign([(Self.t0, .offset(0))])
         try play.run()
@@ -219,7 +224,7 @@ struct ConsumerTests {
         #expect(try values(play.core.take()) == ["0=a"])
     }
 
-    @Test func `hands out again what the application gives back`() throws {
+    @Test func `records that the application gives back are returned again`() throws {
         var play = play()
         play.core.assign([(Self.t0, .offset(0))])
         try play.run()
@@ -234,7 +239,7 @@ struct ConsumerTests {
         #expect(try values(play.core.take()) == ["1=b", "2=c"])
     }
 
-    @Test func `sends nothing while the broker has asked for a pause`() throws {
+    @Test func `the consumer sends no fetch during the broker's throttle time`() throws {
         var play = play()
         play.core.assign([(Self.t0, .offset(0))])
         try play.run()
@@ -245,7 +250,7 @@ struct ConsumerTests {
         #expect(play.asked.count == 1)
     }
 
-    @Test func `stops fetching while nobody takes what has come`() throws {
+    @Test func `the consumer stops fetching while its buffer is full`() throws {
         var play = play {
             $0.maxBytes = 150
             $0.partitionMaxBytes = 150
@@ -260,7 +265,7 @@ struct ConsumerTests {
         #expect(play.asked.count == 1)
     }
 
-    @Test func `pauses and resumes`() throws {
+    @Test func `a paused partition is not fetched until it is resumed`() throws {
         var play = play(leaders: [1, 2])
         play.core.assign([(Self.t0, .offset(0)), (Self.t1, .offset(0))])
         let isPaused = play.core.setPaused(Self.t0, true)
@@ -275,7 +280,7 @@ struct ConsumerTests {
         #expect(!isStrangerPaused)
     }
 
-    @Test func `forgets what was fetched before a seek`() throws {
+    @Test func `a seek discards the response of an earlier fetch`() throws {
         var play = play()
         play.core.assign([(Self.t0, .offset(0))])
         try play.run()
@@ -287,7 +292,7 @@ struct ConsumerTests {
         #expect(fetch.topics[0].partitions[0].fetchOffset == 50)
     }
 
-    @Test func `takes no answer for what was assigned before`() throws {
+    @Test func `a new assignment discards records fetched for the previous assignment`() throws {
         var play = play()
         play.core.assign([(Self.t0, .offset(50))])
         try play.run()
@@ -299,7 +304,7 @@ struct ConsumerTests {
         #expect(fetch.topics[0].partitions[0].fetchOffset == 0)
     }
 
-    @Test func `begins again where it is told if its offset is gone`() throws {
+    @Test func `an out-of-range offset is reset according to auto.offset.reset`() throws {
         var play = play { $0.offsetReset = .earliest }
         play.core.assign([(Self.t0, .offset(99))])
         try play.run()
@@ -308,7 +313,7 @@ struct ConsumerTests {
         #expect(play.core.position(of: Self.t0) == 7)
     }
 
-    @Test func `fails if its offset is gone and it may not begin again`() throws {
+    @Test func `an out-of-range offset throws when auto.offset.reset is none`() throws {
         var play = play { $0.offsetReset = .none }
         play.core.assign([(Self.t0, .offset(99))])
         try play.run()
@@ -319,7 +324,7 @@ struct ConsumerTests {
         #expect(try play.core.take().isEmpty)
     }
 
-    @Test func `goes back to where the logs part after an unclean election`() throws {
+    @Test func `the consumer rewinds to the divergence point after an unclean election`() throws {
         var play = play { $0.offsetReset = .earliest }
         play.core.assign([(Self.t0, .offset(0))])
         try play.run()
@@ -330,7 +335,9 @@ struct ConsumerTests {
         #expect(play.core.position(of: Self.t0) == 1)
     }
 
-    @Test func `reads again what it had not handed out when the logs part behind it`() throws {
+    @Test func `the consumer refetches buffered records when the log diverges after its position`()
+        throws
+    {
         var play = play { $0.offsetReset = .earliest }
         play.core.assign([(Self.t0, .offset(0))])
         try play.run()
@@ -341,7 +348,7 @@ struct ConsumerTests {
         #expect(try values(play.core.take()) == ["0=a", "1=b"])
     }
 
-    @Test func `follows a moved leader`() throws {
+    @Test func `the consumer fetches from the new leader after a leader change`() throws {
         var play = play()
         play.core.assign([(Self.t0, .offset(3))])
         try play.run()
@@ -354,7 +361,7 @@ struct ConsumerTests {
         #expect(fetch.topics[0].partitions[0].currentLeaderEpoch == 9)
     }
 
-    @Test func `asks each leader for what it leads, when several are asked at once`() throws {
+    @Test func `each concurrent fetch contains only the partitions that its broker leads`() throws {
         let leaders: [BrokerID] = [1, 2, 3, 1, 2, 3]
         var play = play(leaders: leaders)
         play.core.assign(leaders.indices.map { (TopicPartition("t", Int32($0)), .offset(5)) })
@@ -368,7 +375,7 @@ struct ConsumerTests {
         }
     }
 
-    @Test func `names only what has changed once a broker remembers the rest`() throws {
+    @Test func `an incremental fetch lists only the partitions that changed`() throws {
         var play = play(leaders: [1, 1])
         play.core.assign([(Self.t0, .offset(5)), (Self.t1, .offset(6))])
         try play.run()
@@ -387,7 +394,7 @@ struct ConsumerTests {
         #expect(third.forgottenTopicsData.flatMap(\.partitions) == [1])
     }
 
-    @Test func `begins a new session when the broker has forgotten it`() throws {
+    @Test func `the consumer starts a new fetch session after FETCH_SESSION_ID_NOT_FOUND`() throws {
         var play = play()
         play.core.assign([(Self.t0, .offset(5))])
         try play.run()
@@ -401,7 +408,7 @@ struct ConsumerTests {
         #expect(again.topics[0].partitions[0].fetchOffset == 5)
     }
 
-    @Test func `reads on after a broken connection`() throws {
+    @Test func `the consumer resumes fetching after a broken connection`() throws {
         var play = play()
         play.core.assign([(Self.t0, .offset(3))])
         try play.run()

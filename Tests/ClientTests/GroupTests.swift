@@ -7,12 +7,13 @@ import Testing
 import Wire
 import WireMessages
 
-@Suite("A consumer in a classic group")
+@Suite("Classic group membership")
 struct GroupTests {
     static let t0 = TopicPartition("t", 0)
     static let t1 = TopicPartition("t", 1)
 
-    @Test func `joins, is elected, shares out and goes on at the committed offsets`() throws {
+    @Test func `the group leader assigns partitions and fetches from the committed offsets`() throws
+    {
         var play = Play.group()
         try play.core.subscribe(.topics(["t"]), now: play.now)
         try play.run()
@@ -33,7 +34,9 @@ struct GroupTests {
         #expect(play.core.assignment == [Self.t0])
     }
 
-    @Test func `begins as auto.offset.reset says where nothing is committed`() throws {
+    @Test func `a member applies auto.offset.reset to partitions without a committed offset`()
+        throws
+    {
         var play = Play.group()
         try play.core.subscribe(.topics(["t"]), now: play.now)
         try play.run()
@@ -45,7 +48,7 @@ struct GroupTests {
         #expect(question.topics[0].partitions.map(\.timestamp) == [-2, -2])
     }
 
-    @Test func `begins so long before now as auto.offset.reset says`() throws {
+    @Test func `a by-duration offset reset looks up the current time minus the duration`() throws {
         var play = Play.group(consumer: { $0.offsetReset = .byDuration(.seconds(60)) })
         play.core.wallTime = Timestamp(1_000_000)
         try play.core.subscribe(.topics(["t"]), now: play.now)
@@ -58,7 +61,7 @@ struct GroupTests {
         #expect(question.topics[0].partitions.map(\.timestamp) == [940_000, 940_000])
     }
 
-    @Test func `does not wait for a topic that can never be`() throws {
+    @Test func `poll throws instead of waiting when a subscribed topic name is invalid`() throws {
         var play = Play.group()
         play.cluster.refusals["a b"] = .invalidTopicException
         try play.core.subscribe(.topics(["t", "a b"]), now: play.now)
@@ -72,7 +75,7 @@ struct GroupTests {
         }
     }
 
-    @Test func `stays a member while a topic is refused to it, and says so`() throws {
+    @Test func `a member reports a topic authorization failure but stays in the group`() throws {
         var play = Play.group()
         try play.becomeStable()
         play.cluster.topics["t"] = nil
@@ -93,7 +96,7 @@ struct GroupTests {
         #expect(try play.core.take().isEmpty)
     }
 
-    @Test func `commits nothing that the application has not looked at`() throws {
+    @Test func `a commit excludes records that the application has not seen`() throws {
         var play = Play.group()
         try play.becomeStable()
         try play.answerFetch([Play.batch(at: 5, ["a", "b", "c"])], only: 0)
@@ -108,7 +111,7 @@ struct GroupTests {
         #expect(try play.answerCommit() == ["t-0=7@1"])
     }
 
-    @Test func `says that it lives, every interval`() throws {
+    @Test func `a classic member sends a heartbeat at every heartbeat interval`() throws {
         var play = Play.group()
         try play.becomeStable()
         try play.pass(.milliseconds(2_900))
@@ -122,7 +125,7 @@ struct GroupTests {
         #expect(play.isAsking(.heartbeat))
     }
 
-    @Test func `keeps what it owns while the group rebalances, and gives up only what moves`()
+    @Test func `a cooperative member keeps its partitions in a rebalance except those that move`()
         throws
     {
         var play = Play.group()
@@ -136,19 +139,19 @@ struct GroupTests {
         #expect(told.ownedPartitions.flatMap(\.partitions) == [0, 1])
         #expect(told.generationID == 1)
         try play.answerSync([Self.t0])
-        // The application is not done with what it was handed of t-1: nothing is given up.
+        // The application is still processing a record of t-1, so nothing is revoked yet.
         #expect(play.core.assignment == [Self.t0, Self.t1])
         #expect(!play.isAsking(.joinGroup))
         _ = try play.poll()
         #expect(try play.answerCommit() == ["t-1=6@2"])
         #expect(play.core.assignment == [Self.t0])
         #expect(play.rebalances.suffix(1) == [.revoked([Self.t1])])
-        // It joins again at once, so that t-1 can go to its new owner.
+        // The member rejoins immediately, so that t-1 can be assigned to its new owner.
         let again = try play.answerJoin(generation: 3, leader: "other")
         #expect(try Play.told(again).ownedPartitions.flatMap(\.partitions) == [0])
     }
 
-    @Test func `gives up everything before it joins, if an assignor is eager`() throws {
+    @Test func `a member with an eager assignor revokes all partitions before it rejoins`() throws {
         var play = Play.group { $0.assignors = [.range, .cooperativeSticky] }
         try play.becomeStable()
         try play.pass(.seconds(3))
@@ -160,11 +163,11 @@ struct GroupTests {
         #expect(play.rebalances.suffix(1) == [.assigned([Self.t0, Self.t1])])
     }
 
-    @Test func `waits for its listener before it gives a partition up`() throws {
+    @Test func `a member waits for the rebalance listener before it releases a partition`() throws {
         var play = Play.group { $0.commitsAutomatically = false }
         play.core.setListening(true)
         try play.becomeStable()
-        // Not read before the listener has heard of it.
+        // Fetching starts only after the listener has handled the assignment.
         #expect(!play.isAsking(.fetch))
         play.core.listenerIsDone()
         try play.run()
@@ -178,13 +181,14 @@ struct GroupTests {
         play.core.commit([Self.t1: CommittedOffset(9)], wish: 1, within: .seconds(9), now: play.now)
         play.core.listenerIsDone()
         try play.run()
-        // Its commit arrives first.
+        // The partition stays assigned until the listener's commit has completed.
         #expect(play.core.assignment == [Self.t0, Self.t1])
         #expect(try play.answerCommit() == ["t-1=9@2"])
         #expect(play.core.assignment == [Self.t0])
     }
 
-    @Test func `is told that it lost what the group gave to others`() throws {
+    @Test func `a member removed from the group reports its partitions as lost and rejoins`() throws
+    {
         var play = Play.group()
         try play.becomeStable()
         for wish: UInt64 in [7, 8] {
@@ -195,7 +199,7 @@ struct GroupTests {
         try play.answerCommit(.unknownMemberId)
         #expect(play.rebalances.suffix(1) == [.lost([Self.t0, Self.t1])])
         #expect(play.commits[7] == .some(.refused(.unknownMemberId, message: nil)))
-        // What it wanted committed too may be another's by now.
+        // The queued commit fails too, because the partition may have a new owner.
         #expect(play.commits[8] == .some(.refused(.illegalGeneration, message: nil)))
         #expect(play.core.assignment == [])
         #expect(try play.answerJoin(.memberIdRequired, memberID: "new").memberID == "")
@@ -205,7 +209,7 @@ struct GroupTests {
         #expect(play.core.position(of: Self.t0) == 50)
     }
 
-    @Test func `leaves when the application does not poll, and joins again when it does`() throws {
+    @Test func `a member leaves after max.poll.interval.ms and rejoins at the next poll`() throws {
         var play = Play.group { $0.maxPollInterval = .seconds(10) }
         try play.becomeStable()
         for _ in 0..<3 {
@@ -222,7 +226,7 @@ struct GroupTests {
         try play.answerJoin(memberID: "anew", leader: "anew")
     }
 
-    @Test func `does not count the time it waits for records as idle`() throws {
+    @Test func `time spent inside a poll does not count toward max.poll.interval.ms`() throws {
         var play = Play.group { $0.maxPollInterval = .seconds(10) }
         try play.becomeStable()
         play.core.pollBegan(now: play.now)
@@ -233,7 +237,7 @@ struct GroupTests {
         #expect(!play.isAsking(.leaveGroup))
     }
 
-    @Test func `commits, gives up and leaves when it is closed`() throws {
+    @Test func `a closing member commits, revokes its partitions and leaves the group`() throws {
         var play = Play.group()
         try play.becomeStable()
         try play.answerFetch([Play.batch(at: 5, ["a", "b"])], only: 0)
@@ -241,14 +245,14 @@ struct GroupTests {
         play.core.leave(now: play.now)
         try play.run()
         #expect(!play.isAsking(.leaveGroup))
-        // It has not asked again, but who closes is done with what it was handed.
+        // Closing marks the returned records as processed, even without another poll.
         #expect(try play.answerCommit().sorted() == ["t-0=7@1"])
         #expect(try play.answerLeave().members.map(\.memberID) == ["me"])
         #expect(play.notes.contains("left"))
         #expect(play.core.assignment == [])
     }
 
-    @Test func `stays a member when it is closed, if it is static`() throws {
+    @Test func `a static member sends no LeaveGroup when it closes`() throws {
         var play = Play.group { $0.instanceID = "i-1" }
         try play.core.subscribe(.topics(["t"]), now: play.now)
         try play.run()
@@ -262,7 +266,7 @@ struct GroupTests {
         #expect(play.notes.contains("left"))
     }
 
-    @Test func `leaves although a JoinGroup is being kept`() throws {
+    @Test func `a member leaves on a new connection while its JoinGroup is pending`() throws {
         var play = Play.group()
         try play.core.subscribe(.topics(["t"]), now: play.now)
         try play.run()
@@ -277,7 +281,7 @@ struct GroupTests {
         #expect(play.notes.contains("left"))
     }
 
-    @Test func `goes to the new coordinator when it has moved`() throws {
+    @Test func `a member heartbeats to the new coordinator after NOT_COORDINATOR`() throws {
         var play = Play.group()
         try play.becomeStable()
         try play.pass(.seconds(3))
@@ -293,13 +297,13 @@ struct GroupTests {
     }
 
     @Test(arguments: [ErrorCode.coordinatorNotAvailable, .none])
-    func `asks another node when the advice of one has come to nothing`(_ told: ErrorCode) throws {
+    func `FindCoordinator goes to another node after a failed lookup`(_ told: ErrorCode) throws {
         var play = Play.group()
         try play.core.subscribe(.topics(["t"]), now: play.now)
         try play.run()
         let adviser = try #require(
             play.asked.first { $0.header.apiKey == .findCoordinator }?.node)
-        // It names nobody, or itself, and is cut off from the others.
+        // The node is partitioned from the cluster. It returns no coordinator, or wrongly returns itself.
         try play.answerCoordinator(adviser, told)
         if told == .none { try play.answerJoin(.notCoordinator) }
         try play.pass(.milliseconds(200))
@@ -307,7 +311,7 @@ struct GroupTests {
         #expect(next != adviser)
     }
 
-    @Test func `asks the same node again when there is no other`() throws {
+    @Test func `FindCoordinator is retried on the same node when there is no other`() throws {
         var play = Play.group()
         play.cluster.nodes = [1]
         try play.core.subscribe(.topics(["t"]), now: play.now)
@@ -317,7 +321,8 @@ struct GroupTests {
         #expect(play.isAsking(.findCoordinator))
     }
 
-    @Test func `finds another coordinator when its own goes silent`() throws {
+    @Test func `a member rediscovers the coordinator when a heartbeat response is overdue`() throws
+    {
         var play = Play.group()
         try play.becomeStable()
         try play.pass(.milliseconds(3_100))
@@ -329,7 +334,7 @@ struct GroupTests {
         #expect(try play.question(HeartbeatRequest.self).item.node == 3)
     }
 
-    @Test func `finds another coordinator when the connection breaks`() throws {
+    @Test func `a member rediscovers the coordinator when the connection breaks`() throws {
         var play = Play.group()
         try play.becomeStable()
         play.cluster.unreachable = [1]
@@ -340,10 +345,10 @@ struct GroupTests {
         #expect(try play.question(HeartbeatRequest.self).item.node == 2)
     }
 
-    @Test func `sends a commit again to the coordinator's successor`() throws {
+    @Test func `a commit is retried at the new coordinator after NOT_COORDINATOR`() throws {
         var play = Play.group()
         try play.becomeStable()
-        // No fetch is in the way of the question for the coordinator.
+        // Stop fetching, so that no pending fetch blocks the FindCoordinator request.
         for partition in [Self.t0, Self.t1] { _ = play.core.setPaused(partition, true) }
         try play.answerFetch([])
         play.core.commit([Self.t0: CommittedOffset(8)], wish: 1, within: .seconds(9), now: play.now)
@@ -357,7 +362,7 @@ struct GroupTests {
         #expect(play.commits[1] == .some(nil))
     }
 
-    @Test func `gives up a commit that nobody answers in time`() throws {
+    @Test func `a commit times out when the coordinator does not respond`() throws {
         var play = Play.group()
         try play.becomeStable()
         play.core.commit([Self.t0: CommittedOffset(8)], wish: 1, within: .seconds(2), now: play.now)
@@ -368,8 +373,7 @@ struct GroupTests {
         }
     }
 
-    @Test func `commits now and then what the application is done with, and nothing twice`() throws
-    {
+    @Test func `auto-commit commits only processed offsets and skips unchanged ones`() throws {
         var play = Play.group()
         try play.becomeStable()
         try play.answerFetch([Play.batch(at: 5, ["a"])], only: 0)
@@ -377,7 +381,7 @@ struct GroupTests {
         try play.pass(.milliseconds(3_100))
         try play.answerHeartbeat()
         try play.pass(.milliseconds(2_000))
-        // It has not asked for more, so it may still be working on the record.
+        // The application has not polled again, so it may still be processing the record.
         #expect(!play.isAsking(.offsetCommit))
         _ = try play.poll()
         try play.pass(.milliseconds(5_000))
@@ -386,7 +390,7 @@ struct GroupTests {
         #expect(!play.isAsking(.offsetCommit))
     }
 
-    @Test func `reads what the group has committed`() throws {
+    @Test func `the consumer fetches the group's committed offsets on request`() throws {
         var play = Play.group()
         play.core.committed([Self.t1], wish: 4, within: .seconds(5), now: play.now)
         try play.run()
@@ -395,7 +399,7 @@ struct GroupTests {
         #expect(play.committed[4] == [Self.t1: CommittedOffset(77)])
     }
 
-    @Test func `commits without being a member`() throws {
+    @Test func `a consumer with a manual assignment commits with generation -1`() throws {
         var play = Play.group()
         play.core.assign([(Self.t0, .offset(3))])
         play.core.commit([Self.t0: CommittedOffset(3)], wish: 4, within: .seconds(5), now: play.now)
@@ -405,7 +409,7 @@ struct GroupTests {
         #expect(play.commits[4] == .some(nil))
     }
 
-    @Test func `tells whoever polls why the group refuses it`() throws {
+    @Test func `poll throws a fatal JoinGroup error and the member stops joining`() throws {
         var play = Play.group()
         try play.core.subscribe(.topics(["t"]), now: play.now)
         try play.run()
@@ -417,7 +421,7 @@ struct GroupTests {
         #expect(!play.isAsking(.joinGroup))
     }
 
-    @Test func `reads every topic that its pattern matches, new ones too`() throws {
+    @Test func `a pattern subscription includes matching topics that are created later`() throws {
         var play = Play.group(topics: ["t": [1], "tail": [1], "other": [1]])
         try play.core.subscribe(.pattern("t.*"), now: play.now)
         try play.run()
@@ -439,7 +443,7 @@ struct GroupTests {
         #expect(try Play.told(again).topics == ["t", "tail", "two"])
     }
 
-    @Test func `refuses a pattern that is none, and a group that is not named`() throws {
+    @Test func `subscribe throws for an invalid pattern or a missing group ID`() throws {
         var play = Play.group()
         #expect(throws: ClientError.invalidPattern("(")) {
             try play.core.subscribe(.pattern("("), now: .zero)
@@ -452,7 +456,7 @@ struct GroupTests {
         }
     }
 
-    @Test func `limits the commits that wait`() throws {
+    @Test func `a commit fails when 1000 commits are already pending`() throws {
         var play = Play.group()
         for wish in 0..<1_001 {
             play.core.commit(

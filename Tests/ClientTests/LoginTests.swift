@@ -7,7 +7,7 @@ import Testing
 import Wire
 import WireMessages
 
-@Suite("A client that logs in")
+@Suite("Client SASL authentication")
 struct LoginTests {
     private static let ann: ClientConfiguration = {
         var configuration = Play.configuration
@@ -23,7 +23,7 @@ struct LoginTests {
         return id
     }
 
-    /// Answers the call.
+    /// Responds to the pending DescribeCluster call.
     private func serve(_ play: inout Play) throws {
         let question = try #require(play.asked.last)
         #expect(question.header.apiKey == .describeCluster)
@@ -32,7 +32,7 @@ struct LoginTests {
         try play.run()
     }
 
-    /// Answers the two questions of a login.
+    /// Responds to the SaslHandshake and SaslAuthenticate requests, granting a session lifetime of `milliseconds`.
     private func letIn(_ play: inout Play, for milliseconds: Int64 = 0) throws {
         let handshake = try #require(play.asked.last)
         #expect(try handshake.request(SaslHandshakeRequest.self).mechanism == "PLAIN")
@@ -49,7 +49,7 @@ struct LoginTests {
         try play.run()
     }
 
-    @Test func `asks for nothing before it is let in`() throws {
+    @Test func `the client sends no requests before authentication completes`() throws {
         var play = Play(Play.Cluster(), configuration: Self.ann)
         let id = try ask(&play)
         #expect(play.metadataCount == 0)
@@ -59,7 +59,7 @@ struct LoginTests {
         #expect(play.answers[id] == .some(nil))
     }
 
-    @Test func `hears at once that it is not let in, and why`() throws {
+    @Test func `an authentication failure fails the call immediately with the reason`() throws {
         var play = Play(Play.Cluster(), configuration: Self.ann)
         let id = try ask(&play)
         var refusal = SaslHandshakeResponse()
@@ -72,7 +72,9 @@ struct LoginTests {
         #expect(!error.isRetriable)
     }
 
-    @Test func `logs in anew before its session ends, and asks for nothing meanwhile`() throws {
+    @Test func `the client re-authenticates before its session expires and holds new requests`()
+        throws
+    {
         var play = Play(Play.Cluster(), configuration: Self.ann)
         _ = try ask(&play)
         try letIn(&play, for: 10_000)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Client
 
-@Suite("A key's partition")
+@Suite("Murmur2 key partitioning")
 struct Murmur2Tests {
     /// Computed with kafka-python 3.0.12.
     static let vectors: [([UInt8], UInt32, Int32)] = [
@@ -21,7 +21,7 @@ struct Murmur2Tests {
     ]
 
     @Test(arguments: vectors)
-    func `is the one that other clients choose`(
+    func `a key maps to the same hash and partition as in other Kafka clients`(
         _ key: [UInt8], _ hash: UInt32, _ partition: Int32
     ) {
         #expect(Murmur2.hash(SharedBytes(key)) == hash)

@@ -7,10 +7,10 @@ import Testing
 import Wire
 import WireMessages
 
-// What a coordinator says, in a play.
+// Helpers that script the group coordinator's responses.
 
 extension Play {
-    /// A consumer of group `g` on node 1, with topics of two partitions, all led by node 1.
+    /// Creates a harness for a consumer in group `g`. By default, topic `t` has two partitions led by node 1.
     static func group(
         topics: [Identifier: [BrokerID]] = ["t": [1, 1]],
         _ changeGroup: (inout GroupConfiguration) -> Void = { _ in },
@@ -27,7 +27,7 @@ extension Play {
         return Play(cluster, consumer: consumer)
     }
 
-    /// The oldest request of this kind that waits for its answer, and the request itself.
+    /// Removes and decodes the oldest pending request of this type.
     mutating func question<M: RequestMessage>(
         _ type: M.Type = M.self, sourceLocation: SourceLocation = #_sourceLocation
     ) throws -> (item: Asked, request: M) {
@@ -61,7 +61,7 @@ extension Play {
 
     // MARK: Classic
 
-    /// Members beside the one of the play.
+    /// A group member other than the one under test.
     struct Other {
         let id: Identifier
         var topics: [Identifier] = ["t"]
@@ -118,7 +118,7 @@ extension Play {
         return writer.finish()
     }
 
-    /// What a member says in JoinGroup.
+    /// Decodes the subscription in a JoinGroup request.
     static func told(_ request: JoinGroupRequest) throws -> ConsumerProtocolSubscription {
         let metadata = try #require(request.protocols.first).metadata
         var reader = ByteReader(metadata)
@@ -126,8 +126,8 @@ extension Play {
         return try ConsumerProtocolSubscription(from: &reader, version: version)
     }
 
-    /// Answers with `partitions`, or with what the member, being leader, shared out to itself. Returns what
-    /// was shared out.
+    /// Responds to SyncGroup with `partitions`, or with the partitions that the member assigned to itself as leader.
+    /// Returns the assignments in the request.
     @discardableResult
     mutating func answerSync(
         _ partitions: [TopicPartition]? = nil, _ code: ErrorCode = .none
@@ -209,7 +209,7 @@ extension Play {
 
     // MARK: Offsets
 
-    /// Answers with the same offset for all partitions; -1: none is committed.
+    /// Responds to OffsetFetch with the same offset for all partitions. -1 means that no offset is committed.
     mutating func answerCommitted(_ offset: Int64, _ code: ErrorCode = .none) throws {
         let (item, request) = try question(OffsetFetchRequest.self)
         let wanted = try #require(request.groups.first)
@@ -232,7 +232,7 @@ extension Play {
         try reply(item, response)
     }
 
-    /// Answers a commit, and returns it as `topic-partition=offset@epoch`.
+    /// Responds to OffsetCommit and returns the request's offsets as `topic-partition=offset@epoch`.
     @discardableResult
     mutating func answerCommit(_ code: ErrorCode = .none) throws -> [String] {
         let (item, request) = try question(OffsetCommitRequest.self)
@@ -257,7 +257,7 @@ extension Play {
         }
     }
 
-    // MARK: The application
+    // MARK: Application actions
 
     mutating func poll() throws -> [FetchedChunk] {
         core.pollBegan(now: now)
@@ -267,7 +267,7 @@ extension Play {
         return chunks
     }
 
-    /// A classic member on its own, stable, that begins at offset 5 of both partitions.
+    /// Makes the consumer the only member of a stable classic group, positioned at offset 5 of both partitions.
     mutating func becomeStable() throws {
         try core.subscribe(.topics(["t"]), now: now)
         try run()

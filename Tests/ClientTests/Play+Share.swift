@@ -6,10 +6,10 @@ import Testing
 import Wire
 import WireMessages
 
-// What a share group's coordinator and leaders say, in a play.
+// Helpers that script the responses of a share group's coordinator and partition leaders.
 
 extension Play {
-    /// A share consumer of group `g`, with topics whose leaders are told.
+    /// Creates a harness for a share consumer in group `g`. `topics` lists the leader of each partition.
     static func share(
         topics: [Identifier: [BrokerID]] = ["t": [1, 1]],
         _ change: (inout ShareConfiguration) -> Void = { _ in }
@@ -44,7 +44,7 @@ extension Play {
         return request
     }
 
-    /// Joins, is given these partitions of `t`, and waits for records.
+    /// Joins the group, assigns these partitions of `t` and starts a poll.
     mutating func borrow(_ assigned: [Int32] = [0]) throws {
         try core.subscribeShared(["t"], now: now)
         try run()
@@ -58,7 +58,7 @@ extension Play {
         try run()
     }
 
-    /// What has come, as `offset=value*count`; then the application works on it.
+    /// Ends the poll and returns its records as `offset=value`, followed by `*count` for a redelivery.
     mutating func takeShared() throws -> [String] {
         let records = try core.takeShared()
         core.sharedPollEnded(now: now)
@@ -76,10 +76,10 @@ extension Play {
         try core.acknowledge(TopicPartition("t", partition), offset, type)
     }
 
-    /// What a leader lends: the first and last offset, and how often they have been delivered.
+    /// An acquired range: its first offset, last offset and delivery count.
     typealias Lent = (first: Int64, last: Int64, count: Int16)
 
-    /// Answers the oldest ShareFetch, or that of `node`, with records of one partition of `t`.
+    /// Responds to the oldest ShareFetch with records from one partition of `t`.
     @discardableResult
     mutating func lend(
         _ records: [SharedBytes] = [], _ lent: [Lent] = [], of partition: Int32 = 0,
@@ -113,7 +113,7 @@ extension Play {
         return request
     }
 
-    /// Answers the oldest ShareAcknowledge the same for all its partitions.
+    /// Responds to the oldest ShareAcknowledge with the same result for all its partitions.
     @discardableResult
     mutating func answerAcknowledge(
         _ code: ErrorCode = .none, error: ErrorCode = .none
@@ -138,7 +138,7 @@ extension Play {
 }
 
 extension ShareFetchRequest {
-    /// What it says of records, as `partition:first-last=type`.
+    /// The request's acknowledgements, formatted as `partition:first-last=type`.
     var said: [String] {
         topics.flatMap(\.partitions).flatMap { partition in
             partition.acknowledgementBatches.map {
@@ -150,7 +150,7 @@ extension ShareFetchRequest {
 }
 
 extension ShareAcknowledgeRequest {
-    /// The same.
+    /// The request's acknowledgements, formatted as `partition:first-last=type`.
     var said: [String] {
         topics.flatMap(\.partitions).flatMap { partition in
             partition.acknowledgementBatches.map {

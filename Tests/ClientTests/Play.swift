@@ -7,9 +7,9 @@ import Testing
 import Wire
 import WireMessages
 
-/// A client's core on a stage: connections succeed, and the questions that every client asks first (API
-/// versions, metadata, a producer id) are answered as `cluster` says. All other requests wait in `asked`
-/// for the test to answer them.
+/// A test harness that runs a `ClientCore` against a scripted cluster. It completes connections and responds to
+/// ApiVersions, Metadata and InitProducerId according to `cluster`. All other requests wait in `asked` until the test
+/// responds to them.
 struct Play {
     struct Asked {
         let connection: ConnectionID
@@ -25,24 +25,24 @@ struct Play {
 
     struct Cluster {
         var nodes: [BrokerID] = [1, 2, 3]
-        /// Leaders by partition.
+        /// The leader of each partition, by topic.
         var topics: [Identifier: [BrokerID]] = [:]
-        /// What is said of topics that are not there.
+        /// The metadata error to return for each topic that is not in `topics`.
         var refusals: [Identifier: ErrorCode] = [:]
         var epochs: [TopicPartition: LeaderEpoch] = [:]
         var unreachable: Set<BrokerID> = []
-        /// Their machines are gone: a connection neither comes to be nor is refused.
+        /// Nodes whose connection attempts neither succeed nor fail, as if the machine had disappeared.
         var gone: Set<BrokerID> = []
-        /// They accept connections and say nothing.
+        /// Nodes that accept connections but never respond.
         var hanging: Set<BrokerID> = []
         var producerID: Int64 = 7_000
-        /// What is said to whoever wants a producer id.
+        /// The error code in InitProducerId responses.
         var producerRefusal = ErrorCode.none
-        /// Highest versions, where they are not the newest.
+        /// Overrides of the advertised version range of an API.
         var versions: [ApiKey: ClosedRange<Int16>] = [:]
-        /// What its nodes do not offer at all.
+        /// The APIs that the nodes do not advertise.
         var missing: Set<ApiKey> = []
-        /// False: metadata requests wait in `asked` too.
+        /// If false, Metadata requests also wait in `asked`.
         var answersMetadata = true
 
         func id(of topic: Identifier) -> UUID {
@@ -55,7 +55,7 @@ struct Play {
     var cluster: Cluster
     var now = Instant.zero
     var asked: [Asked] = []
-    /// Metadata questions behind an unanswered request on their connection: servers answer in order.
+    /// Metadata requests that wait behind a pending request on their connection, because servers respond in order.
     var held: [Asked] = []
     var deliveries: [Delivery] = []
     var answers: [CallID: ClientError?] = [:]
@@ -63,7 +63,7 @@ struct Play {
     var rebalances: [RebalanceEvent] = []
     var commits: [UInt64: ClientError?] = [:]
     var committed: [UInt64: [TopicPartition: CommittedOffset]] = [:]
-    /// What became of acknowledgements, as `topic-partition:first-last=type`, with the code of a failure.
+    /// The acknowledgement results as `topic-partition:first-last=type`, followed by the error code on failure.
     var outcomes: [String] = []
     var shareCommits: [UInt64: [AcknowledgementOutcome]] = [:]
     var open: [ConnectionID: BrokerID] = [:]
@@ -101,7 +101,7 @@ struct Play {
         for item in free { answer(item, with: metadata(try item.request())) }
     }
 
-    /// Lets time pass, stopping at each moment the core asks to be woken at.
+    /// Advances the clock by `length`, running the core at each of its deadlines.
     mutating func pass(_ length: Duration) throws {
         let end = now + length
         try run()
@@ -234,7 +234,7 @@ struct Play {
         return response
     }
 
-    /// Answers a request; the frame reaches the core at once.
+    /// Encodes a response and delivers it to the core immediately.
     mutating func answer(_ item: Asked, with response: some ResponseMessage) {
         do {
             let frame = try encodeResponse(
@@ -270,7 +270,7 @@ extension Play {
             token: token, now: now, wallTime: Timestamp(1_000))
     }
 
-    /// What a produce request carries: per partition, the batch's header.
+    /// Returns the batch of each partition in a Produce request.
     func batches(_ item: Asked) throws -> [(partition: Int32, batch: RecordBatchView)] {
         let request: ProduceRequest = try item.request()
         return try request.topicData.flatMap { topic in
@@ -280,7 +280,7 @@ extension Play {
         }
     }
 
-    /// Answers the oldest waiting produce request: the same for all its partitions.
+    /// Responds to the oldest pending Produce request with the same result for all its partitions.
     mutating func answerProduce(
         _ code: ErrorCode = .none, baseOffset: Int64 = 0, leader: (BrokerID, LeaderEpoch)? = nil,
         pause: Int32 = 0

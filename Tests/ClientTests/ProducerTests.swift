@@ -7,7 +7,7 @@ import Testing
 import Wire
 import WireMessages
 
-@Suite("The producer")
+@Suite("Producer")
 struct ProducerTests {
     static let t0 = TopicPartition("t", 0)
 
@@ -22,7 +22,7 @@ struct ProducerTests {
         return Play(cluster, producer: configuration)
     }
 
-    @Test func `gathers records for the linger time and sends them as one batch`() throws {
+    @Test func `records sent within the linger time form one batch`() throws {
         var play = play()
         for token in 1...3 { _ = try play.send("t", 0, token: UInt64(token)) }
         try play.run()
@@ -39,7 +39,7 @@ struct ProducerTests {
         #expect(play.deliveries[0].outcome == .written(baseOffset: 40, appendTime: .none))
     }
 
-    @Test func `sends a full batch without lingering`() throws {
+    @Test func `a full batch is sent without lingering`() throws {
         var play = play { $0.batchBytes = 1_100 }
         _ = try play.send("t", 0)
         try play.pass(.milliseconds(10))
@@ -50,7 +50,9 @@ struct ProducerTests {
         #expect(try play.batches(play.asked[0])[0].batch.sizeInBytes <= 1_100)
     }
 
-    @Test func `puts one batch of each partition a broker leads into one request`() throws {
+    @Test func `a produce request carries one batch for each partition that the broker leads`()
+        throws
+    {
         var play = play(leaders: [1, 2, 1])
         for partition in Int32(0)..<3 { _ = try play.send("t", partition) }
         try play.pass(.milliseconds(5))
@@ -62,7 +64,7 @@ struct ProducerTests {
         #expect(byNode == [1: [0, 2], 2: [1]])
     }
 
-    @Test func `keeps at most five requests under way to a broker`() throws {
+    @Test func `the producer keeps at most five requests in flight per broker`() throws {
         var play = play { $0.batchBytes = 100 }
         _ = try play.send("t", 0)
         try play.pass(.milliseconds(5))
@@ -76,8 +78,7 @@ struct ProducerTests {
         #expect(play.asked.count == 5)
     }
 
-    @Test func `sends batches again in their order after a failure, under the same numbers`() throws
-    {
+    @Test func `failed batches are retried in order with the same sequence numbers`() throws {
         var play = play { $0.batchBytes = 100 }
         _ = try play.send("t", 0, token: 1)
         try play.pass(.milliseconds(5))
@@ -100,7 +101,7 @@ struct ProducerTests {
         #expect(epochs.last == .written(baseOffset: 3, appendTime: .none))
     }
 
-    @Test func `sends again after a broken connection, and takes a duplicate for success`() throws {
+    @Test func `a batch is resent after a disconnect and a duplicate counts as success`() throws {
         var play = play()
         _ = try play.send("t", 0, token: 9)
         try play.pass(.milliseconds(5))
@@ -113,7 +114,7 @@ struct ProducerTests {
         #expect(play.deliveries.map(\.outcome) == [.written(baseOffset: .none, appendTime: .none)])
     }
 
-    @Test func `begins a new epoch when the broker has lost what came before`() throws {
+    @Test func `the producer bumps its epoch when the broker has lost its sequence state`() throws {
         var play = play { $0.batchBytes = 100 }
         _ = try play.send("t", 0)
         try play.pass(.milliseconds(5))
@@ -123,7 +124,7 @@ struct ProducerTests {
         }
         try play.run()
         try play.answerProduce(.outOfOrderSequenceNumber)
-        // The second is still under way: the epoch must not change below it.
+        // The second batch is still in flight, so the epoch must not be bumped yet.
         try play.pass(.milliseconds(300))
         #expect(play.asked.count == 1)
         try play.answerProduce(.outOfOrderSequenceNumber)
@@ -134,8 +135,8 @@ struct ProducerTests {
         #expect(batches.allSatisfy { $0.isCRCValid() })
     }
 
-    /// Brokers forget the numbers of what they have written.
-    @Test func `fails a batch that may be written already, rather than to write it twice`() throws {
+    /// Brokers do not keep the sequence numbers of all batches that they have written.
+    @Test func `a sequence error fails a batch that an earlier attempt may have written`() throws {
         var play = play()
         _ = try play.send("t", 0, token: 9)
         try play.pass(.milliseconds(5))
@@ -149,14 +150,14 @@ struct ProducerTests {
                         .outOfOrderSequenceNumber,
                         message: "An earlier attempt may have written it."))
             ])
-        // What follows is written.
+        // Later records are still written.
         _ = try play.send("t", 0, token: 10)
         try play.pass(.milliseconds(5))
         try play.answerProduce(baseOffset: 7)
         #expect(play.deliveries.last?.outcome == .written(baseOffset: 7, appendTime: .none))
     }
 
-    @Test func `follows a leader that is named in the refusal without a pause or a question`()
+    @Test func `the producer retries without backoff at the leader named in the error response`()
         throws
     {
         var play = play()
@@ -174,7 +175,7 @@ struct ProducerTests {
         #expect(play.deliveries.count == 1)
     }
 
-    @Test func `sends to a new leader what an old one that hangs does not answer`() throws {
+    @Test func `batches in flight to a hung former leader are resent to the new leader`() throws {
         var play = play { $0.batchBytes = 100 }
         _ = try play.send("t", 0, token: 1)
         try play.pass(.milliseconds(5))
@@ -193,7 +194,7 @@ struct ProducerTests {
         #expect(try play.asked.map { try play.batches($0)[0].batch.baseSequence } == [1, 2])
         for offset in Int64(1)...2 { try play.answerProduce(baseOffset: offset) }
         #expect(play.deliveries.map(\.tokens) == [[1], [2], [3]])
-        // The old leader wakes up: what it says is about a batch that is done with.
+        // The old leader recovers. Its responses refer to completed batches and are ignored.
         play.asked = hanging
         try play.answerProduce(.notLeaderOrFollower)
         try play.answerProduce(.notLeaderOrFollower)
@@ -202,7 +203,9 @@ struct ProducerTests {
         #expect(play.deliveries.count == 3)
     }
 
-    @Test func `waits for a leader while there is none`() throws {
+    @Test func `the producer refreshes metadata with backoff until the partition has a leader`()
+        throws
+    {
         var play = play(leaders: [.none])
         _ = try play.send("t", 0, token: 5)
         try play.pass(.seconds(2))
@@ -214,7 +217,7 @@ struct ProducerTests {
         #expect(play.asked.map(\.node) == [3])
     }
 
-    @Test func `fails a record that is not delivered in time, and says why`() throws {
+    @Test func `a delivery timeout fails the record and reports the last error`() throws {
         var play = play { $0.deliveryTimeout = .seconds(10) }
         _ = try play.send("t", 0, token: 5)
         try play.pass(.milliseconds(5))
@@ -231,7 +234,7 @@ struct ProducerTests {
             ])
     }
 
-    @Test func `fails a record at once that is refused for good`() throws {
+    @Test func `a non-retriable produce error fails the record immediately`() throws {
         var play = play()
         _ = try play.send("t", 0)
         try play.pass(.milliseconds(5))
@@ -240,7 +243,7 @@ struct ProducerTests {
             play.deliveries.map(\.outcome) == [.failed(.refused(.messageTooLarge, message: nil))])
     }
 
-    @Test func `refuses records while its buffer is full and tells when there is room`() throws {
+    @Test func `a full buffer rejects records and signals when it has space again`() throws {
         var play = play { $0.bufferBytes = 500 }
         let value = String(repeating: "x", count: 300)
         #expect(try play.send("t", 0, value: value) == .taken)
@@ -251,14 +254,14 @@ struct ProducerTests {
         #expect(try play.send("t", 0, value: value) == .taken)
     }
 
-    @Test func `refuses a record larger than a request may be`() throws {
+    @Test func `the producer rejects a record larger than max.request.size`() throws {
         var play = play { $0.requestBytesMax = 1_000 }
         #expect(throws: ClientError.self) {
             try play.send("t", 0, value: String(repeating: "x", count: 1_000))
         }
     }
 
-    @Test func `refuses a partition the topic does not have`() throws {
+    @Test func `the producer rejects a record for a nonexistent partition`() throws {
         var play = play()
         _ = try play.send("t", 5)
         try play.pass(.milliseconds(50))
@@ -271,7 +274,7 @@ struct ProducerTests {
         }
     }
 
-    @Test func `gives up on a topic that nobody knows`() throws {
+    @Test func `a record for an unknown topic fails after max.block.ms`() throws {
         var play = play { $0.blockMax = .seconds(3) }
         _ = try play.send("nowhere", nil)
         try play.pass(.seconds(2))
@@ -286,7 +289,9 @@ struct ProducerTests {
             ])
     }
 
-    @Test func `flushes without lingering and tells when everything is done with`() throws {
+    @Test func `flush skips the linger time and completes when earlier records are acknowledged`()
+        throws
+    {
         var play = play { $0.linger = .seconds(100) }
         _ = try play.send("t", 0)
         try play.pass(.seconds(1))
@@ -300,7 +305,8 @@ struct ProducerTests {
         #expect(play.notes == ["flushed"])
     }
 
-    @Test func `asks for no answer with acks 0`() throws {
+    @Test func `with acks 0 a record completes when it is sent and no response is expected`() throws
+    {
         var play = play { $0.acks = .none }
         _ = try play.send("t", 0, token: 3)
         try play.pass(.milliseconds(5))
@@ -311,7 +317,7 @@ struct ProducerTests {
         #expect(play.open.count > 0, "no answer is missed")
     }
 
-    @Test func `speaks to brokers that know topics by name only`() throws {
+    @Test func `the producer falls back to topic names for brokers without topic IDs`() throws {
         var play = play()
         play.cluster.versions = [.produce: 3...9, .metadata: 4...9]
         _ = try play.send("t", 0)
@@ -321,7 +327,7 @@ struct ProducerTests {
         #expect(play.deliveries.count == 1)
     }
 
-    @Test func `divides a batch that is too large for the topic, in order and under its numbers`()
+    @Test func `an oversized batch is split in order and keeps its sequence numbers`()
         throws
     {
         var play = play()
@@ -340,7 +346,7 @@ struct ProducerTests {
         #expect(play.deliveries.last?.outcome == .written(baseOffset: 13, appendTime: .none))
     }
 
-    @Test func `sends what is behind a divided batch behind it`() throws {
+    @Test func `batches that follow a split batch are resent after both halves`() throws {
         var play = play { $0.batchBytes = 220 }
         _ = try play.send("t", 0)
         try play.pass(.milliseconds(5))
@@ -357,7 +363,7 @@ struct ProducerTests {
         #expect(sequences == [1, 2, 3])
     }
 
-    @Test func `counts partitions anew when a topic is made anew with fewer`() throws {
+    @Test func `the producer adapts when a topic is recreated with fewer partitions`() throws {
         var play = play(leaders: [1, 1, 1, 1])
         _ = try play.send("t", 3, token: 1)
         try play.pass(.milliseconds(5))
@@ -376,7 +382,7 @@ struct ProducerTests {
         #expect(throws: gone) { try play.send("t", 3) }
     }
 
-    @Test func `asks again for a topic that was refused`() throws {
+    @Test func `the producer requests metadata again for a topic that was unauthorized`() throws {
         var play = play()
         play.cluster.refusals["u"] = .topicAuthorizationFailed
         _ = try play.send("u", 0)
@@ -389,7 +395,7 @@ struct ProducerTests {
         #expect(play.asked.count == 1)
     }
 
-    @Test func `fails at once if it is given no producer id, and asks again for later records`()
+    @Test func `a fatal InitProducerId error fails waiting records and later records retry it`()
         throws
     {
         var play = play()
@@ -406,7 +412,8 @@ struct ProducerTests {
         #expect(play.asked.count == 1)
     }
 
-    @Test func `fails a record in time although its answer may still come`() throws {
+    @Test func `a record fails at its delivery timeout even while its request is in flight`() throws
+    {
         var play = play { $0.deliveryTimeout = .seconds(3) }
         _ = try play.send("t", 0, token: 5)
         try play.pass(.seconds(2))
@@ -423,7 +430,7 @@ struct ProducerTests {
         #expect(play.deliveries.count == 1)
     }
 
-    @Test func `sends nothing while the broker has asked for a pause`() throws {
+    @Test func `the producer sends no request during the broker's throttle time`() throws {
         var configuration = Play.configuration
         configuration.requestTimeout = .seconds(1)
         var cluster = Play.Cluster()
@@ -435,7 +442,7 @@ struct ProducerTests {
         }
         try play.answerProduce(pause: 10_000)
         _ = try play.send("t", 0)
-        // The broker does not read what is under way either: its time stands still.
+        // The broker does not read the in-flight request either, so its timeout is extended.
         try play.pass(.milliseconds(9_900))
         #expect(play.asked.count == 1)
         #expect(play.open.values.filter { $0 == 1 }.count == 1)
@@ -443,7 +450,7 @@ struct ProducerTests {
         #expect(play.asked.count == 2)
     }
 
-    @Test func `fails everything when it is closed`() throws {
+    @Test func `closing the producer fails all pending records`() throws {
         var play = play()
         _ = try play.send("t", 0, token: 1)
         _ = try play.send("u", nil, token: 2)

@@ -1,9 +1,9 @@
 import Client
 import Testing
 
-@Suite("A server address")
+@Suite("Server address parsing")
 struct ServerAddressTests {
-    @Test func `is a host and a port`() throws {
+    @Test func `a server address is parsed into its host and port`() throws {
         #expect(try ServerAddress("localhost:9092") == ServerAddress(host: "localhost", port: 9092))
         #expect(try ServerAddress("[::1]:9092") == ServerAddress(host: "::1", port: 9092))
         #expect(try ServerAddress("PLAINTEXT://b:1") == ServerAddress(host: "b", port: 1))
@@ -12,11 +12,11 @@ struct ServerAddressTests {
     }
 
     @Test(arguments: ["", "localhost", "localhost:", ":9092", "h:0", "h:65536", "h:x", "a b:1"])
-    func `is refused if it is neither`(_ text: String) {
+    func `an address without a valid host and port is rejected`(_ text: String) {
         #expect(throws: ClientError.invalidServer(text)) { try ServerAddress(text) }
     }
 
-    @Test func `list is refused if it is empty`() {
+    @Test func `an empty server list is rejected`() {
         #expect(throws: ClientError.invalidServer(",")) { try ServerAddress.list(",") }
     }
 }

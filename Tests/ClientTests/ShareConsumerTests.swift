@@ -6,11 +6,13 @@ import Testing
 import Wire
 import WireMessages
 
-@Suite("A share consumer")
+@Suite("Share consumer")
 struct ShareConsumerTests {
     // MARK: Membership
 
-    @Test func `says what it reads when it joins, and when that changes`() throws {
+    @Test func `a share consumer sends its subscription only on joining and when it changes`()
+        throws
+    {
         var play = Play.share(topics: ["t": [1], "u": [1]]) { $0.rack = "a" }
         try play.core.subscribeShared(["t"], now: play.now)
         try play.run()
@@ -27,7 +29,7 @@ struct ShareConsumerTests {
         #expect(try play.answerShareMember(epoch: 4).subscribedTopicNames == ["t", "u"])
     }
 
-    @Test func `says everything again when the answer was lost, which may have told of partitions`()
+    @Test func `a share consumer resends its subscription after a lost heartbeat response`()
         throws
     {
         var play = Play.share()
@@ -46,7 +48,7 @@ struct ShareConsumerTests {
     }
 
     @Test(arguments: [ErrorCode.unknownMemberId, .fencedMemberEpoch])
-    func `joins again when the group has gone on without it`(_ code: ErrorCode) throws {
+    func `a fenced or unknown share group member rejoins at epoch 0`(_ code: ErrorCode) throws {
         var play = Play.share()
         try play.borrow()
         try play.pass(.milliseconds(5_100))
@@ -55,7 +57,7 @@ struct ShareConsumerTests {
         #expect((again.memberEpoch, again.subscribedTopicNames) == (0, ["t"]))
     }
 
-    @Test func `tells whoever polls why the group does not take it`() throws {
+    @Test func `poll throws a fatal share group error and the member stops heartbeating`() throws {
         var play = Play.share()
         try play.core.subscribeShared(["t"], now: play.now)
         try play.run()
@@ -69,7 +71,9 @@ struct ShareConsumerTests {
         #expect(!play.isAsking(.shareGroupHeartbeat))
     }
 
-    @Test func `stays a member while a topic is refused to it, and says so`() throws {
+    @Test func `a share consumer reports a topic authorization failure but stays in the group`()
+        throws
+    {
         var play = Play.share()
         play.cluster.refusals["a b"] = .topicAuthorizationFailed
         try play.core.subscribeShared(["t", "a b"], now: play.now)
@@ -86,7 +90,8 @@ struct ShareConsumerTests {
         #expect(play.isAsking(.shareGroupHeartbeat))
     }
 
-    @Test func `says that the cluster has no share groups, whichever way it is told`() throws {
+    @Test func `an unsupported share heartbeat is reported as share groups being disabled`() throws
+    {
         for isSilent in [false, true] {
             var play = Play.share()
             if isSilent { play.cluster.versions[.shareGroupHeartbeat] = 9...9 }
@@ -100,7 +105,7 @@ struct ShareConsumerTests {
     }
 
     @Test
-    func `leaves the group when nobody polls for too long, and joins again with the next poll`()
+    func `a share consumer leaves after max.poll.interval.ms and rejoins at the next poll`()
         throws
     {
         var play = Play.share { $0.maxPollInterval = .seconds(8) }
@@ -115,9 +120,9 @@ struct ShareConsumerTests {
         #expect(try play.answerShareMember(assigned: [0]).memberEpoch == 0)
     }
 
-    // MARK: Borrowing
+    // MARK: Acquiring records
 
-    @Test func `borrows records only while somebody waits for them`() throws {
+    @Test func `a share consumer fetches only during a poll`() throws {
         var play = Play.share()
         try play.core.subscribeShared(["t"], now: play.now)
         try play.run()
@@ -134,27 +139,27 @@ struct ShareConsumerTests {
         try play.pollShared()
         let next = try play.lend(of: 1)
         #expect(next.shareSessionEpoch == 1)
-        // What the last poll brought is done with; the partition is named for that alone.
+        // The previous poll's records are accepted. The partition is listed only to carry the acknowledgements.
         #expect(next.said == ["1:5-5=1", "1:7-7=1"])
         #expect(play.outcomes == ["t-1:5-5=accept", "t-1:7-7=accept"])
     }
 
-    @Test func `hands out no more at once than it was told to`() throws {
+    @Test func `a share poll returns at most max.poll.records records`() throws {
         var play = Play.share { $0.maxPollRecords = 2 }
         try play.borrow()
         try play.lend([Play.batch(at: 0, ["a", "b", "c"])], [(0, 2, 1)])
         #expect(try play.takeShared() == ["0=a", "1=b"])
         try play.pollShared()
         #expect(try play.takeShared() == ["2=c"])
-        // The rest was there already, so what was said goes alone.
+        // The remaining record was already buffered, so the acknowledgements are sent without a fetch.
         #expect(try play.answerAcknowledge().said == ["0:0-1=1"])
         #expect(play.outcomes == ["t-0:0-1=accept"])
     }
 
-    @Test func `says that there is nothing at offsets that it was lent without records`() throws {
+    @Test func `acquired offsets without records are acknowledged as gaps`() throws {
         var play = Play.share()
         try play.borrow()
-        // Compacted: offsets 1 and 2 are gone, as are those behind the batch.
+        // Compaction removed offsets 1 and 2 and the offsets after the last batch.
         try play.lend([Play.batch(at: 0, ["a"]), Play.batch(at: 3, ["d"])], [(0, 6, 1)])
         #expect(try play.takeShared() == ["0=a", "3=d"])
         try play.pollShared()
@@ -162,11 +167,11 @@ struct ShareConsumerTests {
             try play.lend([], [(7, 1 << 40, 1)]).said == [
                 "0:0-0=1", "0:1-2=0", "0:3-3=1", "0:4-6=0",
             ])
-        // Nothing but gaps: nobody is woken up, and the leader hears of it at once.
+        // A range with only gaps does not complete the poll and is acknowledged immediately.
         #expect(try play.lend().said == ["0:7-1099511627776=0"])
     }
 
-    @Test func `gives up a batch that is damaged, and says so`() throws {
+    @Test func `a share consumer rejects a corrupt batch and reports the error`() throws {
         var play = Play.share()
         try play.borrow()
         var bytes = Play.batch(at: 1, ["b", "c"]).array
@@ -179,7 +184,7 @@ struct ShareConsumerTests {
         #expect(try play.lend().said == ["0:0-0=1", "0:1-2=3", "0:3-3=1"])
     }
 
-    @Test func `believes no leader that lends what cannot be`() throws {
+    @Test func `a share consumer ignores overlapping and invalid acquired ranges`() throws {
         var play = Play.share()
         try play.borrow()
         try play.lend(
@@ -190,7 +195,7 @@ struct ShareConsumerTests {
 
     // MARK: Acknowledging
 
-    @Test func `sends what became of each record`() throws {
+    @Test func `explicit mode sends each record's acknowledgement type`() throws {
         var play = Play.share { $0.acknowledgementMode = .explicit }
         try play.borrow()
         try play.lend([Play.batch(at: 0, ["a", "b", "c", "d", "e"])], [(0, 4, 1)])
@@ -221,7 +226,7 @@ struct ShareConsumerTests {
             ])
     }
 
-    @Test func `hands a record out again whose lock was renewed`() throws {
+    @Test func `a record with a renewed lock is returned again by the next poll`() throws {
         var play = Play.share { $0.acknowledgementMode = .explicit }
         try play.borrow()
         try play.lend([Play.batch(at: 0, ["a", "b"])], [(0, 1, 1)])
@@ -237,7 +242,7 @@ struct ShareConsumerTests {
         #expect(try play.lend().said == ["0:0-0=1"])
     }
 
-    @Test func `tries again what a leader cannot take for a moment, but not for ever`() throws {
+    @Test func `a retriable acknowledgement error is retried until the commit times out`() throws {
         var play = Play.share()
         try play.borrow()
         try play.lend([Play.batch(at: 0, ["a"])], [(0, 0, 1)])
@@ -254,9 +259,11 @@ struct ShareConsumerTests {
         #expect(play.shareCommits[1]?.count == 1)
     }
 
-    // MARK: Misfortune
+    // MARK: Failures and reassignment
 
-    @Test func `loses what it borrowed with its connection, and begins anew`() throws {
+    @Test func `a broken connection fails pending acknowledgements and starts a new session`()
+        throws
+    {
         var play = Play.share()
         try play.borrow()
         try play.lend([Play.batch(at: 0, ["a"])], [(0, 0, 1)])
@@ -272,7 +279,9 @@ struct ShareConsumerTests {
     }
 
     @Test(arguments: [ErrorCode.shareSessionNotFound, .invalidShareSessionEpoch])
-    func `begins a session anew that the leader does not know`(_ code: ErrorCode) throws {
+    func `a share consumer opens a new session when the leader rejects the old one`(
+        _ code: ErrorCode
+    ) throws {
         var play = Play.share { $0.acknowledgementMode = .explicit }
         try play.borrow()
         try play.lend([Play.batch(at: 0, ["a", "b"])], [(0, 1, 1)])
@@ -282,7 +291,7 @@ struct ShareConsumerTests {
         try play.run()
         try play.answerAcknowledge(error: code)
         #expect(play.outcomes == ["t-0:0-0=accept \(code)"])
-        // The lock on the other is gone as well.
+        // The lock on the other record was lost with the session too.
         try play.acknowledge(1, .accept)
         try play.pollShared()
         try play.pass(.milliseconds(300))
@@ -290,18 +299,20 @@ struct ShareConsumerTests {
         #expect(try play.lend().shareSessionEpoch == 0)
     }
 
-    @Test func `goes to another leader at once when it is told of it`() throws {
+    @Test func `a share consumer switches immediately to the leader named in an error response`()
+        throws
+    {
         var play = Play.share(topics: ["t": [1, 2]])
         try play.borrow()
         play.cluster.topics["t"] = [3, 2]
         play.cluster.epochs[TopicPartition("t", 0)] = 7
         try play.lend([], [], .notLeaderOrFollower, leader: (3, 7))
         #expect(play.asked.filter { $0.header.apiKey == .shareFetch }.map(\.node) == [3])
-        // The session with the old one has no use any more.
+        // The consumer closes the unused session with the old leader.
         #expect(try play.answerAcknowledge().shareSessionEpoch == -1)
     }
 
-    @Test func `forgets partitions that are another's`() throws {
+    @Test func `a revoked partition is removed from the share session`() throws {
         var play = Play.share()
         try play.borrow([0, 1])
         try play.pass(.milliseconds(5_100))
@@ -314,7 +325,7 @@ struct ShareConsumerTests {
 
     // MARK: Closing
 
-    @Test func `gives back what it has not acknowledged, and then says goodbye`() throws {
+    @Test func `a closing share consumer closes its sessions before it leaves the group`() throws {
         var play = Play.share { $0.acknowledgementMode = .explicit }
         try play.borrow()
         try play.lend([Play.batch(at: 0, ["a", "b"])], [(0, 1, 1)])
@@ -331,7 +342,7 @@ struct ShareConsumerTests {
         #expect(play.outcomes == ["t-0:0-0=accept"])
     }
 
-    @Test func `waits for no leader that is gone when it closes`() throws {
+    @Test func `a closing share consumer does not wait for an unreachable leader`() throws {
         var play = Play.share()
         try play.borrow()
         play.cluster.unreachable = [1, 2, 3]

@@ -3,9 +3,9 @@ import Testing
 
 @testable import Client
 
-@Suite("The sticky partitioner")
+@Suite("Sticky partitioner")
 struct StickyPartitionerTests {
-    @Test func `stays on a partition for a batch's worth and then moves to another`() {
+    @Test func `the sticky partitioner switches partition after one batch's worth of bytes`() {
         var random = PRNG(seed: 1)
         var sticky = StickyPartitioner(stickyBytes: 300)
         let chosen = (0..<9).map { _ in
@@ -18,7 +18,7 @@ struct StickyPartitionerTests {
         #expect(chosen[3] != chosen[6])
     }
 
-    @Test func `prefers partitions with a leader`() {
+    @Test func `the sticky partitioner prefers partitions with a leader`() {
         var random = PRNG(seed: 1)
         var sticky = StickyPartitioner(stickyBytes: 1)
         for _ in 0..<50 {
@@ -28,7 +28,7 @@ struct StickyPartitionerTests {
         }
     }
 
-    @Test func `reaches every partition in time`() {
+    @Test func `the sticky partitioner eventually chooses every partition`() {
         var random = PRNG(seed: 3)
         var sticky = StickyPartitioner(stickyBytes: 1)
         let all = Array(Int32(0)..<8)

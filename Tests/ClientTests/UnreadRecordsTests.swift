@@ -6,7 +6,7 @@ import Testing
 
 @testable import Client
 
-@Suite("Records that are still to be yielded")
+@Suite("Unread record buffer")
 struct UnreadRecordsTests {
     static let t0 = TopicPartition("t", 0)
     static let t1 = TopicPartition("t", 1)
@@ -20,7 +20,7 @@ struct UnreadRecordsTests {
         }
     }
 
-    @Test func `tell where each partition goes on`() {
+    @Test func `the unread buffer reports the first unyielded offset of each partition`() {
         let unread = UnreadRecords()
         unread.fill(with: [run(Self.t0, 5...6), run(Self.t1, 0...1), run(Self.t0, 7...7)])
         #expect(unread.places == [Self.t0: 5, Self.t1: 0])
@@ -34,7 +34,7 @@ struct UnreadRecordsTests {
         #expect(unread.places.isEmpty)
     }
 
-    @Test func `of one partition are forgotten when it is read from elsewhere`() {
+    @Test func `forgetting a partition discards only that partition's unread records`() {
         let unread = UnreadRecords()
         unread.fill(with: [run(Self.t0, 5...6), run(Self.t1, 0...1), run(Self.t0, 7...7)])
         _ = unread.next()

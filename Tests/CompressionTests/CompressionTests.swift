@@ -4,7 +4,7 @@ import Testing
 
 @testable import Compression
 
-@Suite("A codec")
+@Suite("CompressionCodec")
 struct CompressionTests {
     static let packing: [CompressionCodec] = [.gzip, .snappy, .lz4, .zstd]
 
@@ -19,7 +19,9 @@ struct CompressionTests {
     }
 
     @Test(arguments: CompressionCodec.allCases)
-    func `unpacks what it packed`(codec: CompressionCodec) throws {
+    func `every codec decompresses its own output to the original bytes`(codec: CompressionCodec)
+        throws
+    {
         for count in [0, 1, 100, 32_767, 32_768, 32_769, 65_536, 70_000, 200_000] {
             for input in [Self.text(count), Self.noise(count, seed: UInt64(count))] {
                 let packed = try codec.compress(input)
@@ -30,12 +32,14 @@ struct CompressionTests {
     }
 
     @Test(arguments: packing)
-    func `makes text smaller`(codec: CompressionCodec) throws {
+    func `every codec reduces the size of repetitive text`(codec: CompressionCodec) throws {
         #expect(try codec.compress(Self.text(100_000)).count < 10_000)
     }
 
     @Test(arguments: packing)
-    func `honours its levels and refuses others`(codec: CompressionCodec) throws {
+    func `a codec accepts its valid compression levels and rejects others`(codec: CompressionCodec)
+        throws
+    {
         let input = Self.text(5_000)
         guard let levels = codec.levels, let standard = codec.defaultLevel else {
             #expect(codec == .snappy)
@@ -54,7 +58,9 @@ struct CompressionTests {
     }
 
     @Test(arguments: CompressionCodec.allCases)
-    func `refuses more than the limit`(codec: CompressionCodec) throws {
+    func `decompression throws limitExceeded when the output exceeds the limit`(
+        codec: CompressionCodec
+    ) throws {
         let bomb = try codec.compress(SharedBytes([UInt8](repeating: 0, count: 5_000_000)))
         for limit in [0, 1, 1_000_000, 4_999_999] {
             #expect(throws: CompressionError.limitExceeded(codec, limit: limit)) {
@@ -65,7 +71,7 @@ struct CompressionTests {
     }
 
     @Test(arguments: packing)
-    func `says so when the input is cut off`(codec: CompressionCodec) throws {
+    func `decompression throws when the input is truncated`(codec: CompressionCodec) throws {
         let packed = try codec.compress(Self.text(100_000))
         for cut in [1, 2, 8, packed.count / 2, packed.count - 1] {
             let part = packed[0..<packed.count - cut]
@@ -82,7 +88,9 @@ struct CompressionTests {
     }
 
     @Test(arguments: packing)
-    func `survives any bytes`(codec: CompressionCodec) throws {
+    func `decompressing corrupt input never traps or exceeds the limit`(codec: CompressionCodec)
+        throws
+    {
         var random = PRNG(seed: UInt64(codec.rawValue))
         let limit = 1 << 20
         let seeds = try [Self.text(300), Self.noise(300, seed: 9), Self.text(70_000)].map {
@@ -107,7 +115,7 @@ struct CompressionTests {
         }
     }
 
-    @Test func `reads snappy with and without framing`() throws {
+    @Test func `snappy decompresses both raw and xerial-framed input`() throws {
         let text = SharedBytes(utf8: String(repeating: "martlet ", count: 12))
         #expect(try CompressionCodec.snappy.decompress(Self.bareSnappy, limit: 96) == text)
         #expect(try CompressionCodec.snappy.decompress(Self.xerialSnappy, limit: 96) == text)
@@ -115,7 +123,7 @@ struct CompressionTests {
         #expect(ours[0..<16] == Self.xerialSnappy[0..<16])
     }
 
-    @Test func `a snappy block that claims too much is refused before memory is taken`() {
+    @Test func `a snappy block with an impossible declared size is rejected before allocation`() {
         // A length of 4294967295 and one byte of data.
         #expect(throws: CompressionError.corrupt(.snappy)) {
             try CompressionCodec.snappy.decompress(
@@ -124,7 +132,7 @@ struct CompressionTests {
     }
 
     @Test(arguments: [CompressionCodec.gzip, .lz4, .zstd])
-    func `reads streams that follow each other`(codec: CompressionCodec) throws {
+    func `concatenated frames decompress as one stream`(codec: CompressionCodec) throws {
         let one = try codec.compress(Self.text(1_000))
         let two = try codec.compress(Self.text(49))
         let both = SharedBytes(one.array + two.array)
@@ -140,20 +148,20 @@ struct CompressionTests {
         #expect(frame[0..<6] == [0x04, 0x22, 0x4d, 0x18, 0x60, 0x40])
     }
 
-    @Test func `is found by the name that compression.type uses`() {
+    @Test func `a codec is parsed from its compression.type name`() {
         for codec in CompressionCodec.allCases {
             #expect(CompressionCodec(name: codec.name) == codec)
         }
         #expect(CompressionCodec(name: "producer") == nil)
     }
 
-    /// Twelve times "martlet " as librdkafka would send it, by python-snappy.
+    /// "martlet " repeated twelve times, as raw snappy like librdkafka sends it. Generated with python-snappy.
     static let bareSnappy: SharedBytes = [
         0x60, 0x1c, 0x6d, 0x61, 0x72, 0x74, 0x6c, 0x65, 0x74, 0x20, 0xfe, 0x08, 0x00, 0x5e, 0x08,
         0x00,
     ]
 
-    /// The same by kafka-python.
+    /// The same text with xerial framing, generated with kafka-python.
     static let xerialSnappy: SharedBytes = [
         0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0x00, 0x00, 0x00, 0x00, 0x01, 0x00, 0x00, 0x00,
         0x01, 0x00, 0x00, 0x00, 0x10, 0x60, 0x1c, 0x6d, 0x61, 0x72, 0x74, 0x6c, 0x65, 0x74, 0x20,

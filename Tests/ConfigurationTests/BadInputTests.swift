@@ -3,9 +3,9 @@ import Testing
 
 @testable import Configuration
 
-@Suite("A configuration from anywhere")
+@Suite("Configuration fuzzing")
 struct BadInputTests {
-    @Test func `of random characters is read or refused, never fatal`() {
+    @Test func `random text as a node configuration is rejected without crashing`() {
         var chance = PRNG(seed: 1)
         let letters = Array("ab=: \\\n\r\t#!u0019,.@[]/é")
         for _ in 0..<2000 {
@@ -18,7 +18,9 @@ struct BadInputTests {
         }
     }
 
-    @Test func `with any value for any name is accepted or refused, never fatal`() throws {
+    @Test func `arbitrary values for broker settings are accepted or rejected without crashing`()
+        throws
+    {
         let values = [
             "", " ", "0", "-1", "-2", "9223372036854775807", "2147483647", "99999999999999999999",
             "true",
@@ -44,7 +46,7 @@ struct BadInputTests {
         #expect(accepted > 100, "most values are fine somewhere")
     }
 
-    /// Reads what must be readable of whatever was accepted.
+    /// Calls accessors that must not trap for any accepted configuration.
     private func touch(_ node: NodeConfiguration, _ name: String) {
         #expect(node.settings.resolve(name) != nil)
         _ = TopicConfiguration(overrides: [:], broker: node.settings)
@@ -53,7 +55,7 @@ struct BadInputTests {
         #expect(!node.logDirectories.isEmpty)
     }
 
-    @Test func `of a topic is accepted or refused, never fatal`() {
+    @Test func `arbitrary values for topic settings are accepted or rejected without crashing`() {
         let values = [
             "", "-1", "0", "9223372036854775807", "x", "compact", "delete,compact", "0.1",
         ]

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Configuration
 
-@Suite("Variables of property files")
+@Suite("ConfigProvider")
 struct ConfigProviderTests {
     private static let head = """
         config.providers=env, file
@@ -12,7 +12,7 @@ struct ConfigProviderTests {
 
         """
 
-    /// What a value becomes where each variable says what it asked for.
+    /// Substitutes each variable in `value` with a description of its provider, allowlist, path and key.
     private func filled(_ value: String) throws -> String? {
         let properties = try Properties(parsing: Self.head + "a=" + value)
         return try properties.filled { provider, path, key in
@@ -20,7 +20,7 @@ struct ConfigProviderTests {
         }["a"]
     }
 
-    @Test func `are looked up by the provider they name`() throws {
+    @Test func `a config variable is resolved by the provider that it names`() throws {
         #expect(try filled("${env:KAFKA_X}") == "<environment ^KAFKA_  KAFKA_X>")
         #expect(try filled("${file:/etc/s:key}") == "<file - /etc/s key>")
         #expect(try filled("${file:/etc/s:a:b}") == "<file - /etc/s a:b>")
@@ -30,26 +30,28 @@ struct ConfigProviderTests {
     }
 
     @Test(arguments: ["${other:x}", "${env}", "${}", "$env:x", "${env:x", "}", "", "$${"])
-    func `are left alone if they name none`(value: String) throws {
+    func `a malformed variable or one with an unknown provider is left unchanged`(value: String)
+        throws
+    {
         #expect(try filled(value) == value)
     }
 
-    @Test func `are text where there are no providers`() throws {
+    @Test func `variables are not substituted if no config providers are configured`() throws {
         let properties = try Properties(parsing: "a=${env:X}")
         #expect(try properties.filled { _, _, _ in "x" } == properties)
     }
 
-    @Test func `must have a value`() throws {
+    @Test func `a config variable without a value is an error`() throws {
         let properties = try Properties(parsing: Self.head + "a=${env:X}")
         #expect(throws: SettingProblem.self) { try properties.filled { _, _, _ in nil } }
     }
 
-    @Test func `are not looked for in what they stand for`() throws {
+    @Test func `config variable substitution is not recursive`() throws {
         let properties = try Properties(parsing: Self.head + "a=${env:X}")
         #expect(try properties.filled { _, _, _ in "${env:X}" }["a"] == "${env:X}")
     }
 
-    @Test func `need providers of a kind that is known`() throws {
+    @Test func `a config provider with a missing or unknown class is rejected`() throws {
         for line in ["", "config.providers.x.class=com.example.Vault"] {
             let properties = try Properties(parsing: "config.providers=x\n" + line)
             #expect(throws: SettingProblem.self) { try properties.filled { _, _, _ in "" } }

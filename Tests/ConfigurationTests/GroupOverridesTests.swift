@@ -2,7 +2,7 @@ import Testing
 
 @testable import Configuration
 
-@Suite("What a group sets for itself")
+@Suite("GroupOverrides")
 struct GroupOverridesTests {
     private func broker(_ lines: [String: String] = [:]) -> BrokerSettings {
         BrokerSettings(fromFile: lines)
@@ -19,7 +19,7 @@ struct GroupOverridesTests {
         }
     }
 
-    @Test func `must lie between the broker's bounds`() {
+    @Test func `a group override is rejected if it is unknown or outside the broker's bounds`() {
         #expect(problems(["consumer.session.timeout.ms": "45000"]) == [])
         #expect(
             problems(["consumer.session.timeout.ms": "70000", "share.heartbeat.interval.ms": "1"])
@@ -41,7 +41,7 @@ struct GroupOverridesTests {
             ])
     }
 
-    @Test func `holds no dead-letter topic before there are any`() {
+    @Test func `dead-letter queue settings for a group are rejected as unsupported`() {
         let allowed = "must be left out: dead letters are not served yet"
         #expect(
             problems([
@@ -56,7 +56,7 @@ struct GroupOverridesTests {
         #expect(problems(["errors.deadletterqueue.topic.name": ""]) == [])
     }
 
-    @Test func `asks members to speak more often than they must be heard of`() {
+    @Test func `a group's session timeout must exceed its heartbeat interval`() {
         let lines = ["group.consumer.min.session.timeout.ms": "1000"]
         #expect(
             problems(["consumer.session.timeout.ms": "5000"], lines) == [
@@ -66,7 +66,7 @@ struct GroupOverridesTests {
         #expect(problems(["consumer.session.timeout.ms": "5001"], lines) == [])
     }
 
-    @Test func `falls back to the broker's own, and is capped by bounds that were changed since`() {
+    @Test func `a group setting defaults to the broker's value and is clamped to its bounds`() {
         let name = "consumer.session.timeout.ms"
         let broker = broker(["group.consumer.session.timeout.ms": "50000"])
         let fallback = GroupOverrides.resolve(name, overrides: [:], broker: broker)

@@ -2,7 +2,7 @@ import Configuration
 import Model
 import Testing
 
-@Suite("A file of logins")
+@Suite("JAAS configuration file")
 struct LoginFileTests {
     private let file = """
         // As Kafka's own documentation has it.
@@ -18,7 +18,7 @@ struct LoginFileTests {
         Client { com.sun.Krb5LoginModule required; };
         """
 
-    @Test func `gives each listener what its properties leave open`() throws {
+    @Test func `a JAAS file configures the listeners that have no sasl.jaas.config`() throws {
         var properties = try Properties(
             parsing: """
                 listeners=OUTSIDE://:9092, INSIDE://:9093,CONTROLLER://:9094
@@ -40,7 +40,7 @@ struct LoginFileTests {
     }
 
     @Test(arguments: ["", "KafkaServer {", "a=b", "KafkaServer { Plain required }"])
-    func `is refused if it has no sections`(text: String) {
+    func `a JAAS file without a valid section is rejected`(text: String) {
         #expect(throws: LoginFile.ParseError.self) { try LoginFile(parsing: text) }
     }
 }

@@ -3,9 +3,9 @@ import Testing
 
 @testable import Configuration
 
-@Suite("A login module")
+@Suite("LoginModule")
 struct LoginModuleTests {
-    @Test func `has a name and options`() throws {
+    @Test func `a JAAS entry is parsed into its module name and options`() throws {
         let module = try LoginModule(
             parsing: """
                 org.apache.kafka.common.security.plain.PlainLoginModule  required
@@ -29,7 +29,7 @@ struct LoginModuleTests {
         ("Plain required user=\"secret\"", .noSemicolon),
         ("Plain required; Other required;", .secondModule),
     ])
-    func `that is wrong is refused without its secrets`(
+    func `a malformed JAAS entry is rejected without revealing secrets`(
         _ text: String, _ wanted: LoginModule.ParseError
     ) {
         #expect(throws: wanted) { try LoginModule(parsing: text) }

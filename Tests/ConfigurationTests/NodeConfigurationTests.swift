@@ -3,7 +3,7 @@ import Testing
 
 @testable import Configuration
 
-@Suite("A node's configuration")
+@Suite("NodeConfiguration")
 struct NodeConfigurationTests {
     static let combined = """
         process.roles=broker,controller
@@ -27,7 +27,7 @@ struct NodeConfigurationTests {
         return try NodeConfiguration.parse(properties, hostName: "here")
     }
 
-    /// The names that a configuration with these changes is refused for.
+    /// Applies the changes to the base configuration and returns the names of the rejected settings.
     private func refusals(_ changes: String...) throws -> [String] {
         var properties = try Properties(parsing: Self.combined)
         for change in changes {
@@ -45,7 +45,7 @@ struct NodeConfigurationTests {
         }
     }
 
-    @Test func `of both roles serves brokers and controllers`() throws {
+    @Test func `a combined node has both broker and controller listeners`() throws {
         let node = try parse()
         #expect(node.nodeID == BrokerID(1))
         #expect(node.isBroker && node.isController)
@@ -66,39 +66,39 @@ struct NodeConfigurationTests {
         #expect(node.httpListener == HostAndPort(host: "127.0.0.1", port: 9644))
     }
 
-    @Test func `of a broker needs no controller's listener`() throws {
+    @Test func `a broker-only node needs no controller listener`() throws {
         let node = try parse(
             "process.roles=broker", "listeners=PLAINTEXT://:9092", "node.id=7")
         #expect(node.controllerListeners.isEmpty)
         #expect(node.isBroker && !node.isController)
     }
 
-    @Test func `of a controller advertises nothing to clients`() throws {
+    @Test func `a controller-only node advertises no client listeners`() throws {
         let node = try parse(
             "process.roles=controller", "listeners=CONTROLLER://:9093", "-advertised.listeners")
         #expect(node.advertisedListeners.isEmpty)
         #expect(node.advertisedControllerListeners.count == 1)
     }
 
-    @Test func `may find its quorum by bootstrap servers`() throws {
+    @Test func `quorum bootstrap servers can replace static voters`() throws {
         let node = try parse(
             "-controller.quorum.voters", "controller.quorum.bootstrap.servers=a:9093,[::1]:9093")
         #expect(node.bootstrapServers.map(\.description) == ["a:9093", "[::1]:9093"])
     }
 
-    @Test func `takes the old name of its id`() throws {
+    @Test func `broker.id is accepted as an alias of node.id unless they conflict`() throws {
         #expect(try parse("-node.id", "broker.id=2").nodeID == BrokerID(2))
         #expect(try refusals("broker.id=2") == ["broker.id"])
     }
 
-    @Test func `is refused without what it must say`() throws {
+    @Test func `a node configuration without a required setting is rejected`() throws {
         #expect(
             try refusals("-process.roles", "-node.id") == ["process.roles", "node.id", "listeners"])
         #expect(try refusals("-controller.listener.names").first == "controller.listener.names")
         #expect(try refusals("process.roles=boss") == ["process.roles", "listeners"])
     }
 
-    @Test func `is refused when roles and listeners disagree`() throws {
+    @Test func `listeners that do not match the node's roles are rejected`() throws {
         #expect(try refusals("listeners=PLAINTEXT://:9092") == ["listeners"])
         #expect(try refusals("process.roles=broker", "node.id=9") == ["listeners"])
         #expect(
@@ -107,7 +107,9 @@ struct NodeConfigurationTests {
             try refusals("listeners=CONTROLLER://:9093", "-advertised.listeners") == ["listeners"])
     }
 
-    @Test func `is refused when roles and voters disagree`() throws {
+    @Test func `quorum voters that are invalid or do not match the node's roles are rejected`()
+        throws
+    {
         #expect(try refusals("node.id=4") == ["controller.quorum.voters"])
         #expect(
             try refusals("process.roles=broker", "listeners=PLAINTEXT://:9092")
@@ -121,7 +123,9 @@ struct NodeConfigurationTests {
             try refusals("controller.quorum.voters=localhost:9093") == ["controller.quorum.voters"])
     }
 
-    @Test func `is refused for addresses nobody can use`() throws {
+    @Test func `wildcard advertised addresses and malformed or duplicate listeners are rejected`()
+        throws
+    {
         #expect(
             try refusals("advertised.listeners=PLAINTEXT://0.0.0.0:9092") == [
                 "advertised.listeners"
@@ -184,20 +188,20 @@ struct NodeConfigurationTests {
         #expect(node.advertisedControllerListeners.map(\.port) == [9093])
     }
 
-    @Test func `lets one port serve both address families`() throws {
+    @Test func `an IPv4 listener and an IPv6 listener can share a port`() throws {
         let node = try parse(
             "listeners=PLAINTEXT://127.0.0.1:9092,SIX://[::1]:9092,CONTROLLER://:9093",
             "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SIX:PLAINTEXT,CONTROLLER:PLAINTEXT")
         #expect(node.brokerListeners.count == 2)
     }
 
-    @Test func `is refused for a listener without protocol`() throws {
+    @Test func `a listener without a security protocol is rejected`() throws {
         #expect(
             try refusals("listeners=OUTSIDE://:9092,CONTROLLER://:9093", "-advertised.listeners")
                 .contains("listener.security.protocol.map"))
     }
 
-    @Test func `is refused for what would silently not protect`() throws {
+    @Test func `a SASL listener with the default Kerberos mechanism is rejected`() throws {
         #expect(
             try refusals(
                 "listeners=SASL_SSL://:9092,CONTROLLER://:9093",
@@ -206,9 +210,8 @@ struct NodeConfigurationTests {
                 == ["sasl.enabled.mechanisms", "sasl.mechanism.inter.broker.protocol"])
     }
 
-    /// A broker has no listener of the controllers', and speaks to them all the same.
-    @Test func `of a broker is refused if it would speak to controllers without protection`() throws
-    {
+    /// A broker does not listen on the controller listener, but it uses that listener's settings to connect.
+    @Test func `a broker needs valid security settings for the controller listener`() throws {
         func refusals(_ changes: String...) throws -> [String] {
             var properties = try Properties(
                 parsing: """
@@ -233,19 +236,20 @@ struct NodeConfigurationTests {
         #expect(try refusals("controller.listener.names=SASL_SSL") == [login])
     }
 
-    @Test func `of a broker advertises one of its listeners`() throws {
+    @Test func `a broker must advertise at least one non-controller listener`() throws {
         #expect(try refusals("advertised.listeners=") == ["advertised.listeners"])
         #expect(
             try refusals("advertised.listeners=CONTROLLER://localhost:9093")
                 == ["advertised.listeners"])
     }
 
-    @Test func `is refused for early listeners that it does not have`() throws {
+    @Test func `early.start.listeners with an unknown listener is rejected`() throws {
         #expect(try refusals("early.start.listeners=PLAINTEXT,controller") == [])
         #expect(try refusals("early.start.listeners=INSIDE") == ["early.start.listeners"])
     }
 
-    @Test func `has limits of connections for single addresses`() throws {
+    @Test func `per-IP connection limit overrides require an IP address and a valid count`() throws
+    {
         let node = try parse("max.connections.per.ip.overrides=127.0.0.1:6, [::1]:0,fe80::1:3")
         #expect(
             ConnectionLimits(node.settings).overrides == ["127.0.0.1": 6, "::1": 0, "fe80::1": 3])
@@ -261,7 +265,8 @@ struct NodeConfigurationTests {
         }
     }
 
-    @Test func `is refused for an authorizer that shuts the nodes out`() throws {
+    @Test func `a custom authorizer or one that would deny inter-node requests is rejected`() throws
+    {
         let standard =
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
         #expect(try refusals("authorizer.class.name=my.Own") == ["authorizer.class.name"])
@@ -274,25 +279,26 @@ struct NodeConfigurationTests {
         #expect(try refusals(standard, "allow.everyone.if.no.acl.found=true").isEmpty)
     }
 
-    @Test func `is refused for an inter-broker listener it does not have`() throws {
+    @Test func `the inter-broker listener must be one of the broker's advertised listeners`() throws
+    {
         #expect(try refusals("inter.broker.listener.name=INSIDE") == ["inter.broker.listener.name"])
         #expect(
             try refusals("inter.broker.listener.name=CONTROLLER") == ["inter.broker.listener.name"])
     }
 
-    @Test func `is refused for a session of less than three heartbeats`() throws {
+    @Test func `a broker session timeout below three heartbeat intervals is rejected`() throws {
         #expect(try refusals("broker.session.timeout.ms=500") == ["broker.session.timeout.ms"])
         #expect(
             try parse("broker.heartbeat.interval.ms=1000").brokerSession == .seconds(3),
             "a session that nobody set follows the heartbeat")
     }
 
-    @Test func `reports all that is wrong at once`() throws {
+    @Test func `all configuration errors are reported together`() throws {
         let names = try refusals("num.partitions=0", "log.segment.bytes=1", "node.id=4")
         #expect(Set(names) == ["num.partitions", "log.segment.bytes", "controller.quorum.voters"])
     }
 
-    @Test func `warns of an unknown name and names the nearest`() throws {
+    @Test func `an unknown setting produces a warning with a suggestion`() throws {
         let node = try parse("num.partition=3", "zookeeper.connect=a:2181")
         #expect(
             node.warnings.map(\.description) == [
@@ -301,7 +307,7 @@ struct NodeConfigurationTests {
             ])
     }
 
-    @Test func `answers every typed question from an empty file's defaults`() throws {
+    @Test func `typed accessors return the defaults for settings that are not configured`() throws {
         let node = try parse()
         #expect(node.rack == nil)
         #expect(node.electionBackoffMax == .seconds(1))

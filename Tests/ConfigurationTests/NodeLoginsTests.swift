@@ -3,9 +3,10 @@ import Testing
 
 @testable import Configuration
 
-@Suite("A node's configuration for logins")
+@Suite("NodeConfiguration authentication")
 struct NodeLoginsTests {
-    /// Clients and brokers log in by PLAIN, controllers do not.
+    /// A configuration in which clients and brokers authenticate with SASL/PLAIN, and the controller listener is
+    /// plaintext.
     private static let plain = """
         process.roles=broker,controller
         node.id=1
@@ -43,7 +44,7 @@ struct NodeLoginsTests {
         return error.problems.map(\.name)
     }
 
-    @Test func `knows users and mechanisms of a listener`() throws {
+    @Test func `SASL mechanisms, users and settings are resolved per listener`() throws {
         let node = try parse([
             "listener.name.sasl.sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512",
             "listener.name.sasl.plain.connections.max.reauth.ms=5",
@@ -62,7 +63,9 @@ struct NodeLoginsTests {
         #expect(node.warnings.contains { $0.reason.contains("ignores GSSAPI") })
     }
 
-    @Test func `is refused for mechanisms that are not served, the default among them`() throws {
+    @Test func `unsupported or disabled SASL mechanisms are rejected, including default GSSAPI`()
+        throws
+    {
         #expect(try refusals("-sasl.enabled.mechanisms") == ["sasl.enabled.mechanisms"])
         #expect(
             try refusals("sasl.enabled.mechanisms=GSSAPI,OTHER") == ["sasl.enabled.mechanisms"])
@@ -74,7 +77,7 @@ struct NodeLoginsTests {
                 == ["sasl.mechanism.inter.broker.protocol"])
     }
 
-    @Test func `is refused for a login module that lets nobody in`() throws {
+    @Test func `a PLAIN JAAS config that is malformed or lacks credentials is rejected`() throws {
         let module = "listener.name.sasl.plain.sasl.jaas.config"
         #expect(try refusals("-" + module) == [module, module])
         #expect(try refusals(module + "=Plain required user_n=\"secret") == [module])
@@ -83,7 +86,9 @@ struct NodeLoginsTests {
         #expect(try refusals(module + "=Plain required user_n=secret;") == [module])
     }
 
-    @Test func `is refused for tokens that nobody could check`() throws {
+    @Test func `OAUTHBEARER requires a JWKS file, an issuer and an audience unless unsecured`()
+        throws
+    {
         let tokens = "sasl.enabled.mechanisms=PLAIN,OAUTHBEARER"
         let keys = "sasl.oauthbearer.jwks.endpoint.url"
         let (issuer, audience) = (
@@ -101,14 +106,17 @@ struct NodeLoginsTests {
                     + "unsecuredValidatorAllowableClockSkewMs=0;") == [])
     }
 
-    @Test func `is refused for classes of Java, but for Kafka's own for tokens`() throws {
+    @Test func `callback handler classes other than Kafka's OAUTHBEARER handlers are rejected`()
+        throws
+    {
         let handler = "listener.name.sasl.plain.sasl.server.callback.handler.class"
         #expect(try refusals(handler + "=my.Own") == [handler])
         let own = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler"
         #expect(try refusals(handler + "=" + own) == [])
     }
 
-    @Test func `names nodes as they log in where it asks for super users`() throws {
+    @Test func `super.users must include the node's principal on every inter-node listener`() throws
+    {
         let rules = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
         #expect(try refusals(rules, "super.users=User:n") == ["super.users"])
         #expect(try refusals(rules, "super.users=User:ANONYMOUS") == ["super.users"])

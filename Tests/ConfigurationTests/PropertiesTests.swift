@@ -2,7 +2,7 @@ import Testing
 
 @testable import Configuration
 
-@Suite("A properties file")
+@Suite("Properties")
 struct PropertiesTests {
     @Test(arguments: [
         ("a=b", "a", "b"), ("a = b ", "a", "b "), ("a: b", "a", "b"), ("a b", "a", "b"),
@@ -12,25 +12,27 @@ struct PropertiesTests {
         ("a=1\r\nb=2", "a", "1"),
         ("a=1\na=2", "a", "2"), ("a=b#c", "a", "b#c"), ("a=x\\", "a", "x"),
     ])
-    func `is read as Java reads it`(text: String, key: String, value: String) throws {
+    func `properties are parsed with Java's syntax rules`(text: String, key: String, value: String)
+        throws
+    {
         #expect(try Properties(parsing: text)[key] == value)
     }
 
-    @Test func `leaves out comments and empty lines`() throws {
+    @Test func `comments and blank lines in a properties file are ignored`() throws {
         #expect(try Properties(parsing: "# a=1\n\n  ! b=2\n\t\nc=3").keys == ["c"])
     }
 
-    @Test func `keeps its keys in order of appearance`() throws {
+    @Test func `property keys keep their order of first appearance`() throws {
         #expect(try Properties(parsing: "z=1\na=2\nz=3").keys == ["z", "a"])
     }
 
-    @Test func `is refused for half an escape`() {
+    @Test func `a truncated Unicode escape in a properties file is rejected`() {
         #expect(throws: Properties.ParseError.malformedEscape(line: 2)) {
             try Properties(parsing: "a=1\nb=\\u12")
         }
     }
 
-    @Test func `gives way to an override`() throws {
+    @Test func `an override replaces a property and must have the form key=value`() throws {
         var properties = try Properties(parsing: "a=1")
         try properties.override("a=2=3")
         #expect(properties["a"] == "2=3")

@@ -3,9 +3,9 @@ import Testing
 
 @testable import Configuration
 
-@Suite("A setting's value")
+@Suite("Configuration precedence")
 struct ResolutionTests {
-    @Test func `comes from the closest layer, and the others are told`() throws {
+    @Test func `the highest-precedence value wins and all layers are listed as synonyms`() throws {
         var settings = BrokerSettings(fromFile: ["log.segment.bytes": "2000000"])
         let problems = settings.replaceDynamic(
             clusterDefault: ["log.segment.bytes": "3000000"], own: ["log.segment.bytes": "4000000"])
@@ -20,7 +20,7 @@ struct ResolutionTests {
         #expect(resolved.synonyms.map(\.value) == ["4000000", "3000000", "2000000", "1073741824"])
     }
 
-    @Test func `comes from another name where its own is not set, in its own unit`() throws {
+    @Test func `an unset setting falls back to its synonym with unit conversion`() throws {
         let settings = BrokerSettings(fromFile: ["log.retention.hours": "2"])
         let resolved = try #require(settings.resolve("log.retention.ms"))
         #expect(resolved.value == "7200000")
@@ -31,7 +31,8 @@ struct ResolutionTests {
         #expect(BrokerSettings().int("log.retention.ms") == 604_800_000)
     }
 
-    @Test func `of a topic is its own, else the broker's`() throws {
+    @Test func `a topic setting uses the topic's override and otherwise the broker's value`() throws
+    {
         let broker = BrokerSettings(fromFile: ["log.retention.minutes": "1"])
         let own = try #require(
             TopicConfiguration.resolve(
@@ -50,7 +51,7 @@ struct ResolutionTests {
         #expect(standard.source == .standard)
     }
 
-    @Test func `has every topic default of Kafka's table`() {
+    @Test func `each topic default equals the default inherited from the broker setting`() {
         for setting in Settings.topic where setting.brokerName != nil {
             let resolved = TopicConfiguration.resolve(
                 setting.name, overrides: [:], broker: BrokerSettings())
@@ -58,7 +59,7 @@ struct ResolutionTests {
         }
     }
 
-    @Test func `of a topic is typed`() {
+    @Test func `topic overrides are parsed into typed values`() {
         let topic = TopicConfiguration(
             overrides: [
                 "cleanup.policy": "compact", "retention.ms": "-1", "min.insync.replicas": "2",
@@ -75,7 +76,7 @@ struct ResolutionTests {
         #expect(topic.segmentAge == .hours(168))
     }
 
-    @Test func `that is stored but wrong counts as not set`() {
+    @Test func `an invalid stored topic override is ignored`() {
         let topic = TopicConfiguration(
             overrides: ["segment.bytes": "many", "min.insync.replicas": "0"],
             broker: BrokerSettings())
@@ -83,7 +84,7 @@ struct ResolutionTests {
         #expect(topic.minInSyncReplicas == 1)
     }
 
-    @Test func `of a topic is refused with what is allowed`() {
+    @Test func `an invalid topic setting is rejected with the allowed values in the error`() {
         let problem = #expect(throws: SettingProblem.self) {
             try TopicConfiguration.check("segment.bytes", "1")
         }
@@ -101,7 +102,7 @@ struct ResolutionTests {
         }
     }
 
-    @Test func `changes at run time only where it may`() throws {
+    @Test func `a dynamic update is accepted only in a scope that the setting allows`() throws {
         #expect(try DynamicScope.check("num.io.threads", "9", in: .clusterDefault) == "9")
         #expect(throws: SettingProblem.self) {
             try DynamicScope.check("num.partitions", "9", in: .broker)
@@ -116,7 +117,7 @@ struct ResolutionTests {
         #expect(try DynamicScope.check("no.such.name", "2", in: .broker) == "2")
     }
 
-    @Test func `that cannot be changed is left out of the dynamic layer and reported`() {
+    @Test func `read-only and invalid dynamic settings are skipped and reported`() {
         var settings = BrokerSettings()
         let problems = settings.replaceDynamic(
             clusterDefault: ["node.id": "3"], own: ["num.io.threads": "none"])

@@ -2,11 +2,11 @@ import Testing
 
 @testable import Configuration
 
-@Suite("The table of settings")
+@Suite("Settings table")
 struct SettingsTests {
     static let all = Settings.broker + Settings.topic + Settings.group + Settings.clientMetrics
 
-    @Test func `holds defaults that its own rules accept`() {
+    @Test func `every default value passes its setting's validation`() {
         for setting in Self.all {
             guard let text = setting.defaultText else { continue }
             #expect(setting.kind.canonical(text) == text, "\(setting.name)")
@@ -14,8 +14,8 @@ struct SettingsTests {
         }
     }
 
-    @Test func `gives a default to everything that is not a name, a list or a secret`() {
-        // The rooms read these without asking whether they are set.
+    @Test func `numeric and Boolean broker settings have defaults, with listed exceptions`() {
+        // Other modules read numeric and Boolean settings without checking for nil, except for the following.
         let mayBeUnset: Set<String> = [
             "log.flush.interval.ms", "log.retention.minutes", "log.retention.ms", "log.roll.ms",
             "log.roll.jitter.ms", "num.replica.alter.log.dirs.threads", "node.id",
@@ -31,21 +31,21 @@ struct SettingsTests {
         }
     }
 
-    @Test func `names a broker's setting behind each topic setting that has one`() {
+    @Test func `each topic setting has the same type as its broker-level default`() {
         for setting in Settings.topic {
             guard let name = setting.brokerName else { continue }
             #expect(Settings.broker(name)?.kind == setting.kind, "\(setting.name)")
         }
     }
 
-    @Test func `says what each is for`() {
+    @Test func `every setting has documentation`() {
         for setting in Self.all {
             #expect(setting.documentation.count > 10, "\(setting.name)")
             #expect(setting.documentation.hasSuffix("."), "\(setting.name)")
         }
     }
 
-    @Test func `knows all of Kafka's`() {
+    @Test func `the settings tables have as many entries as Kafka defines`() {
         #expect(Settings.broker.count >= 378)
         #expect(Settings.topic.count == 38)
         #expect(Settings.group.count == 27)
@@ -56,11 +56,11 @@ struct SettingsTests {
         ("log.retention.hour", "log.retention.hours"), ("num.partition", "num.partitions"),
         ("listener", "listeners"), ("advertised.listener", "advertised.listeners"),
     ])
-    func `finds the nearest name`(typed: String, meant: String) {
+    func `a misspelled setting name suggests the closest known name`(typed: String, meant: String) {
         #expect(Settings.nearest(to: typed, in: Settings.broker) == meant)
     }
 
-    @Test func `suggests nothing for a name like no other`() {
+    @Test func `no suggestion is made for a name that resembles no setting`() {
         #expect(Settings.nearest(to: "colour.of.the.bikeshed", in: Settings.broker) == nil)
     }
 
@@ -70,21 +70,23 @@ struct SettingsTests {
         ("compression.type", "brotli"), ("log.cleanup.policy", "delete,shred"),
         ("compression.gzip.level", "0"), ("message.max.bytes", "99999999999"),
     ])
-    func `refuses what is not allowed`(name: String, value: String) throws {
+    func `an invalid value is rejected with the setting name and value in the error`(
+        name: String, value: String
+    ) throws {
         let setting = try #require(Settings.broker(name))
         let problem = #expect(throws: SettingProblem.self) { try setting.check(value) }
         #expect(problem?.description.contains(value) ?? false)
         #expect(problem?.description.contains(name) ?? false)
     }
 
-    @Test func `does not repeat a secret in a refusal`() throws {
+    @Test func `a validation error hides a password value`() throws {
         let rule = SettingRule.notBlank
         let setting = Setting.password("p", nil, valid: rule, "A secret.")
         let problem = #expect(throws: SettingProblem.self) { try setting.check("  ") }
         #expect(problem?.value == "[hidden]")
     }
 
-    @Test func `prints doubles as Java does`() {
+    @Test func `double values are formatted as in Java`() {
         #expect(SettingKind.double.canonical("0.50") == "0.5")
         #expect(SettingKind.double.canonical("1e20") == "1.0E20")
         #expect(

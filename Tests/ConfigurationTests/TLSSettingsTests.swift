@@ -2,7 +2,7 @@ import Configuration
 import Model
 import Testing
 
-@Suite("What encrypts a listener")
+@Suite("TLSSettings")
 struct TLSSettingsTests {
     private func settings(_ values: [String: String]) throws -> TLSSettings {
         try TLSSettings { values[$0] }
@@ -22,7 +22,7 @@ struct TLSSettingsTests {
         #expect(TLSSettings.warnings { _ in nil }.isEmpty)
     }
 
-    @Test func `is read from Kafka's settings`() throws {
+    @Test func `TLS settings are parsed from Kafka's ssl properties`() throws {
         let standard = try settings([:])
         #expect(standard.keys == nil)
         #expect(standard.trusted == nil)
@@ -52,7 +52,7 @@ struct TLSSettingsTests {
         #expect(text.trusted == .pemText("ROOT", password: nil))
     }
 
-    @Test func `is refused where settings do not go together`() {
+    @Test func `invalid or conflicting TLS settings are rejected`() {
         let cases: [([String: String], String)] = [
             (["ssl.keystore.type": "BKS"], "ssl.keystore.type"),
             (["ssl.keystore.location": "/k"], "ssl.keystore.password"),
@@ -98,7 +98,7 @@ struct TLSSettingsTests {
             try Properties(parsing: all.joined(separator: "\n")), hostName: "here")
     }
 
-    @Test func `has the listener's own settings first`() throws {
+    @Test func `listener-prefixed TLS settings override the unprefixed ones`() throws {
         let node = try node(
             "ssl.keystore.location=/k", "ssl.keystore.password=a", "ssl.client.auth=required",
             "listener.name.outside.ssl.keystore.location=/o",
@@ -120,7 +120,9 @@ struct TLSSettingsTests {
             try node.tlsSettings(of: "OUTSIDE", changed).keys == .pkcs12File("/new", password: "a"))
     }
 
-    @Test func `is described under the listener's name`() throws {
+    @Test func `listener-prefixed settings are described by their full name, hiding passwords`()
+        throws
+    {
         let node = try node(
             "ssl.client.auth=required", "listener.name.outside.ssl.client.auth=none",
             "listener.name.outside.ssl.key.password=secret", "listener.name.outside.nonsense=1")
@@ -133,14 +135,14 @@ struct TLSSettingsTests {
         #expect(shown.map(\.source) == [.staticBroker, .staticBroker])
     }
 
-    @Test func `has keys where somebody connects`() throws {
+    @Test func `a key store is required only for TLS listeners that the node binds`() throws {
         let node = try node()
         #expect(throws: SettingProblem.self) { try node.tlsSettings(of: "INSIDE") }
-        // To controllers a broker is a client.
+        // A broker is only a client of the controller listener.
         #expect(try node.tlsSettings(of: "CONTROLLER").keys == nil)
     }
 
-    @Test func `may tell nodes apart, so that they need not all be anonymous`() throws {
+    @Test func `with mutual TLS, super.users need not include the anonymous principal`() throws {
         let authorizer =
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
         #expect(throws: InvalidConfiguration.self) { try node(authorizer) }

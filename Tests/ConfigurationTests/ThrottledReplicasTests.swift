@@ -4,7 +4,9 @@ import Testing
 @Suite("Throttled replicas")
 struct ThrottledReplicasTests {
     @Test(arguments: ["*", "0:1,3:2"])
-    func `are all or those in the list`(text: String) {
+    func `a throttle applies to all replicas for a wildcard and otherwise to those listed`(
+        text: String
+    ) {
         let replicas = ThrottledReplicas(text)
         #expect(replicas.contains(partition: 0, broker: 1))
         #expect(replicas.contains(partition: 3, broker: 2))
@@ -12,7 +14,7 @@ struct ThrottledReplicasTests {
     }
 
     @Test(arguments: ["", "none", "0", "a:b", "0:1:2"])
-    func `are none where the list is none`(text: String) {
+    func `an empty or malformed throttled replica list matches no replica`(text: String) {
         #expect(!ThrottledReplicas(text).contains(partition: 0, broker: 1))
     }
 }

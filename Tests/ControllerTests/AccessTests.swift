@@ -5,7 +5,7 @@ import Testing
 
 @testable import Controller
 
-@Suite("A change of access rules")
+@Suite("ACL changes")
 struct AccessTests {
     private let reading = AccessRule(.allow, "User:ann", .read, on: .topic, "t")
     private let prefixed = AccessRule(
@@ -17,13 +17,13 @@ struct AccessTests {
         return rules
     }
 
-    @Test func `adds and removes rules, each once`() throws {
+    @Test func `duplicate ACLs are created once and overlapping filters delete them once`() throws {
         var cluster = Cluster()
         let added = try cluster.controller.createAccessRules([reading, prefixed, reading])
         #expect(added.records.count == 2)
         #expect(cluster.take(added).allSatisfy { $0 == nil })
         #expect(rules(cluster) == [reading, prefixed])
-        // What is there already is written no more.
+        // Creating an existing ACL writes no record.
         #expect(try cluster.controller.createAccessRules([reading]).records.isEmpty)
         let removed = try cluster.controller.deleteAccessRules([
             AccessFilter(kind: .topic, name: "t", pattern: .literal),
@@ -54,7 +54,8 @@ struct AccessTests {
         }
     }
 
-    @Test func `is refused for what is wrong with it, and only that rule`() throws {
+    @Test func `an invalid ACL is rejected without affecting the other ACLs in the request`() throws
+    {
         var cluster = Cluster()
         let wrong = [
             AccessRule(.allow, "ann", .read, on: .topic, "t"),
@@ -71,7 +72,7 @@ struct AccessTests {
         #expect(rules(cluster) == [reading])
     }
 
-    @Test func `finds rules by what they hold for`() {
+    @Test func `an ACL filter selects ACLs according to its pattern type`() {
         let everywhere = AccessRule(.allow, "User:ann", .read, on: .topic, AccessRule.wildcard)
         let match = AccessFilter(kind: .topic, name: "table", pattern: .match)
         #expect(match.matches(everywhere) && match.matches(prefixed) && !match.matches(reading))

@@ -6,8 +6,7 @@ import TestSupport
 
 @testable import Controller
 
-/// A controller with its household played by hand: records are appended and committed at once, unless the
-/// test holds them back.
+/// A test driver for a controller. It appends and commits records immediately, unless the test clears `commitsAtOnce`.
 struct Cluster {
     var controller: Controller
     var now = Instant.zero
@@ -32,7 +31,7 @@ struct Cluster {
     }
 
     var image: MetadataImage { controller.image }
-    /// The wall clock began when the controller did.
+    /// The wall-clock time, which is zero when the controller starts.
     var date: Timestamp { Timestamp((now - .zero).inMilliseconds) }
 
     mutating func append(_ records: [MetadataRecord]) {
@@ -50,7 +49,7 @@ struct Cluster {
         if commitsAtOnce { commit() }
     }
 
-    /// The quorum commits what was appended, up to an offset.
+    /// Commits the appended records up to and including `end`.
     mutating func commit(through end: Offset = Offset(.max)) {
         while let (records, position) = uncommitted.first, position.lastOffset <= end {
             uncommitted.removeFirst()
@@ -117,7 +116,7 @@ struct Cluster {
         }
     }
 
-    /// Lets time pass, with heartbeats of `alive` every 100 ms.
+    /// Advances time, sending a heartbeat for each broker in `alive` every 100 ms.
     mutating func pass(
         _ duration: Duration, alive: [BrokerID] = []
     ) throws -> [Controller.Occasion] {
@@ -149,7 +148,7 @@ struct Cluster {
         image.partition(TopicPartition(topic, number))
     }
 
-    /// A leader changes the ISR of a partition.
+    /// Sends an AlterPartition request, by default from the leader, and returns the error code.
     @discardableResult
     mutating func alter(
         _ topic: Identifier, _ number: Int32 = 0, isr: [BrokerID], by broker: BrokerID? = nil,
@@ -174,7 +173,7 @@ struct Cluster {
         }
     }
 
-    /// What breaks an invariant of raft.md §10 now.
+    /// The current violations of the partition invariants.
     var violations: [String] {
         var found: [String] = []
         image.forEachPartition { topic, key, partition in
@@ -197,7 +196,7 @@ struct Cluster {
 }
 
 extension PartitionImage {
-    /// `leader isr elr` in one line, as in a transcript.
+    /// The leader, ISR and ELR as one line of text.
     var line: String {
         func list(_ brokers: [BrokerID]) -> String {
             brokers.map { String($0.rawValue) }.joined(separator: ",")
@@ -207,7 +206,7 @@ extension PartitionImage {
     }
 }
 
-/// The code a call was refused with; nil if it was not.
+/// Returns the error code that `body` throws, or nil if it succeeds.
 func refusal(_ body: () throws -> Void) -> ErrorCode? {
     do {
         try body()

@@ -6,7 +6,7 @@ import Testing
 
 @testable import Controller
 
-@Suite("A finalized level")
+@Suite("Feature level updates")
 struct FeatureTests {
     private static let elr = FeatureName.eligibleLeaderReplicas
     private static let metadata = FeatureName.metadataVersion
@@ -26,7 +26,9 @@ struct FeatureTests {
         }
     }
 
-    @Test func `is raised and lowered by one record`() throws {
+    @Test func `a feature can be upgraded and downgraded, and an unchanged level writes no record`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1])
         #expect(update(&cluster, [FeatureUpdate(Self.elr, to: 1, .upgrade)], only: true) == nil)
@@ -40,7 +42,7 @@ struct FeatureTests {
         #expect(cluster.image.level(of: Self.elr) == 0)
     }
 
-    @Test func `changes with all others of the request, or not at all`() throws {
+    @Test func `one invalid feature update rejects the whole request`() throws {
         var cluster = Cluster()
         try cluster.start([1])
         #expect(
@@ -62,7 +64,9 @@ struct FeatureTests {
                 ]) == "INVALID_REQUEST")
     }
 
-    @Test func `is refused in the wrong direction and with an unknown type`() throws {
+    @Test func `a feature update with the wrong upgrade type or an unsupported level is rejected`()
+        throws
+    {
         var cluster = Cluster(elr: true)
         try cluster.start([1])
         func refusal(_ level: Int16, _ kind: FeatureUpdate.Kind?) -> String? {
@@ -94,7 +98,9 @@ struct FeatureTests {
                 + "feature.")
     }
 
-    @Test func `must be spoken by every broker and every voter`() throws {
+    @Test func `a feature upgrade is rejected unless every broker and voter supports the level`()
+        throws
+    {
         var cluster = Cluster()
         var old = cluster.request(7)
         old.features.removeAll { $0.name == Self.elr }
@@ -122,7 +128,7 @@ struct FeatureTests {
                 == true)
     }
 
-    @Test func `of metadata falls only where nothing is lost`() throws {
+    @Test func `a metadata version downgrade is rejected if it could lose metadata`() throws {
         var cluster = Cluster(metadataVersion: 29)
         try cluster.start([1])
         #expect(update(&cluster, [FeatureUpdate(Self.metadata, to: 26, .safeDowngrade)]) == nil)
@@ -144,7 +150,10 @@ struct FeatureTests {
                 .hasSuffix("Local controller 100 only supports versions 7-30") == true)
     }
 
-    @Test func `of the quorum is not the log's to change`() throws {
+    @Test
+    func `a KRaft version upgrade is validated by the controller but writes no metadata record`()
+        throws
+    {
         var cluster = Cluster()
         let name = FeatureName.kraftVersion
         #expect(update(&cluster, [FeatureUpdate(name, to: 1, .upgrade)]) == nil)
@@ -157,7 +166,7 @@ struct FeatureTests {
         #expect(
             update(&cluster, [FeatureUpdate(name, to: 1, .upgrade)], quorum: silent)
                 == "Invalid update version 1 for feature kraft.version. 100 is silent.")
-        // It is the quorum that writes it, with its voters.
+        // The Raft layer writes the level, together with the voter set.
         let ready = QuorumMembership(kraftVersion: 0, voters: [100])
         let up = [FeatureUpdate(name, to: 1, .upgrade)]
         let decided = try cluster.controller.updateFeatures(
@@ -168,7 +177,7 @@ struct FeatureTests {
         #expect(looked.response == nil)
     }
 
-    @Test func `waits for the metadata it builds upon`() throws {
+    @Test func `enabling ELR is rejected until the metadata version supports it`() throws {
         var cluster = Cluster(metadataVersion: 22)
         let up = FeatureUpdate(Self.elr, to: 1, .upgrade)
         #expect(
@@ -179,7 +188,7 @@ struct FeatureTests {
     }
 }
 
-@Suite("Turning eligible leader replicas on and off")
+@Suite("Enabling and disabling ELR")
 struct EligibleReplicasSwitchTests {
     private let alone = QuorumMembership(kraftVersion: 1, voters: [100])
     private let everybody = ConfigResource(.broker, "")
@@ -191,7 +200,7 @@ struct EligibleReplicasSwitchTests {
             try cluster.controller.updateFeatures([update], validateOnly: false, quorum: alone))
     }
 
-    @Test func `makes the minimum of in-sync replicas the cluster's`() throws {
+    @Test func `enabling ELR makes min ISR a cluster-wide config that cannot be removed`() throws {
         var cluster = Cluster(fileSettings: ["min.insync.replicas": "2"])
         try cluster.start([1])
         let own = ConfigAlteration(
@@ -206,12 +215,12 @@ struct EligibleReplicasSwitchTests {
         #expect(refused[0].error?.code == .invalidConfig)
     }
 
-    @Test func `is done by the first records of a cluster too`() {
+    @Test func `a cluster bootstrapped with ELR gets a cluster-wide min ISR config`() {
         let cluster = Cluster(fileSettings: ["min.insync.replicas": "2"], elr: true)
         #expect(cluster.image.config("min.insync.replicas", of: everybody) == "2")
     }
 
-    @Test func `forgets who was eligible`() throws {
+    @Test func `disabling ELR clears the eligible replicas`() throws {
         var cluster = Cluster(fileSettings: ["min.insync.replicas": "2"], elr: true)
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2]])
@@ -221,14 +230,15 @@ struct EligibleReplicasSwitchTests {
         #expect(cluster.partition("t")?.line == "leader 1 isr 1")
     }
 
-    /// Nothing was committed without them, and nobody else may lead.
-    @Test func `forgets nobody where nobody is in sync`() throws {
+    /// The eligible replicas still have all committed records, and no other replica may lead.
+    @Test func `disabling ELR keeps the eligible replicas of a partition with an empty ISR`() throws
+    {
         var cluster = Cluster(fileSettings: ["min.insync.replicas": "2"], elr: true)
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2]])
         try cluster.create("alone", [[1]])
         for broker in [2, 1] as [BrokerID] { try cluster.beat(broker, fence: true) }
-        // It was the last, and ended without a word.
+        // Broker 1 was the last leader and shuts down uncleanly.
         cluster.controller.connectionLost(by: 1, wasClosed: true, now: cluster.now)
         try cluster.register(cluster.request(1, incarnation: 2))
         #expect(cluster.partition("t")?.line == "leader -1 isr  elr 2")
@@ -240,7 +250,7 @@ struct EligibleReplicasSwitchTests {
         try cluster.beat(2)
         #expect(cluster.partition("t")?.line == "leader 2 isr 2")
         #expect(cluster.partition("t")?.lastKnownELR == [])
-        // As without them: the last one stays.
+        // With ELR disabled, the last member stays in the ISR.
         try cluster.beat(2, fence: true)
         #expect(cluster.partition("t")?.line == "leader -1 isr 2")
         #expect(cluster.violations == [])

@@ -5,9 +5,9 @@ import Testing
 
 @testable import Controller
 
-@Suite("A broker's life")
+@Suite("Broker heartbeats and fencing")
 struct HeartbeatTests {
-    @Test func `begins unfenced once it has replayed its own registration`() throws {
+    @Test func `a broker is unfenced once it has replayed its own registration`() throws {
         var cluster = Cluster()
         try cluster.register(cluster.request(1))
         #expect(
@@ -20,7 +20,7 @@ struct HeartbeatTests {
         #expect(cluster.image.broker(1)?.isFenced == false)
     }
 
-    @Test func `goes on after a fence only when others' taking over is known to it`() throws {
+    @Test func `a fenced broker is unfenced only after it has replayed its own fencing`() throws {
         var cluster = Cluster()
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2]])
@@ -33,7 +33,10 @@ struct HeartbeatTests {
         #expect(try !cluster.beat(1, offset: fence).isFenced)
     }
 
-    @Test func `goes on under a new controller when it knows the log up to the change`() throws {
+    @Test
+    func `after a failover a fenced broker is unfenced only once it has caught up with the log`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1, 2])
         try cluster.beat(1, fence: true)
@@ -45,7 +48,9 @@ struct HeartbeatTests {
         #expect(try !cluster.beat(1, offset: before + 1).isFenced)
     }
 
-    @Test func `ends with its last directory, until it registers anew`() throws {
+    @Test func `a broker that loses all log directories stays fenced until it registers again`()
+        throws
+    {
         var cluster = Cluster()
         let request = cluster.request(1, directories: 2)
         try cluster.register(request)
@@ -64,7 +69,7 @@ struct HeartbeatTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `leads what was without a leader when it returns`() throws {
+    @Test func `an unfenced broker is elected leader of its leaderless partitions`() throws {
         var cluster = Cluster()
         try cluster.start([1, 2])
         try cluster.create("t", [[1]])
@@ -76,7 +81,7 @@ struct HeartbeatTests {
         #expect(cluster.partition("t")?.leaderEpoch == epoch?.next)
     }
 
-    @Test func `ends by silence, one broker at a time`() throws {
+    @Test func `brokers whose sessions time out are fenced one at a time`() throws {
         var cluster = Cluster()
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[1, 2, 3], [2, 3, 1]])
@@ -87,7 +92,7 @@ struct HeartbeatTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `lasts nine seconds of silence for a broker of Kafka's`() throws {
+    @Test func `an Apache Kafka broker is fenced after nine seconds without a heartbeat`() throws {
         var cluster = Cluster()
         try cluster.register(cluster.request(1, isMartlet: false))
         try cluster.beat(1)
@@ -95,7 +100,9 @@ struct HeartbeatTests {
         #expect(try cluster.pass(.milliseconds(100)) == [.fenced(1)])
     }
 
-    @Test func `ends soon after its connection broke, unless it is heard on another`() throws {
+    @Test func `a broker is fenced 300 ms after its connection closes unless it sends a heartbeat`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1, 2])
         cluster.controller.connectionLost(by: 1, wasClosed: true, now: cluster.now)
@@ -104,7 +111,9 @@ struct HeartbeatTests {
         #expect(try cluster.pass(.seconds(1), alive: [2]) == [])
     }
 
-    @Test func `ends after a reset only when the lease has`() throws {
+    @Test func `after a connection reset a broker is fenced only once its lease has expired`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1, 2])
         cluster.now = cluster.now + .milliseconds(200)
@@ -117,7 +126,10 @@ struct HeartbeatTests {
         #expect(try cluster.pass(.milliseconds(100)) == [.fenced(2)])
     }
 
-    @Test func `must be shown soon to a new controller`() throws {
+    @Test
+    func `after a failover a Martlet broker has 500 ms to send a heartbeat and a Kafka broker 9 s`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1, 2])
         try cluster.register(cluster.request(3, isMartlet: false))
@@ -130,7 +142,9 @@ struct HeartbeatTests {
         #expect(try cluster.pass(.seconds(1), alive: [2]) == [.fenced(3)])
     }
 
-    @Test func `ends sooner when a new controller had lost the process of the one before`() throws {
+    @Test func `the broker in a failed controller's process is fenced sooner than other brokers`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1, 2, 3])
         cluster.controller.resign()
@@ -138,14 +152,16 @@ struct HeartbeatTests {
         cluster.now = cluster.now + .milliseconds(200)
         cluster.append(cluster.controller.becomeActive(term: 2, now: cluster.now, bootstrap: []))
         cluster.controller.predecessorLost(1, since: lost, now: cluster.now)
-        // The grace of 300 ms would be over after 100, but a new controller must be heard of first.
+        // The 300 ms grace period would end in 100 ms, but the broker gets 150 ms to discover the new controller.
         #expect(try cluster.pass(.milliseconds(100), alive: [2]) == [])
         #expect(try cluster.pass(.milliseconds(50), alive: [2]) == [.fenced(1)])
         #expect(try cluster.pass(.milliseconds(300), alive: [2]) == [])
         #expect(try cluster.pass(.milliseconds(50), alive: [2]) == [.fenced(3)])
     }
 
-    @Test func `lasts as long as what a predecessor that resigned has answered`() throws {
+    @Test func `after a controller resigns no broker is fenced before its last lease has expired`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1, 2])
         cluster.controller.resign()
@@ -157,7 +173,10 @@ struct HeartbeatTests {
         #expect(try cluster.pass(.milliseconds(10), alive: [2]) == [.fenced(1)])
     }
 
-    @Test func `goes on when the predecessor's broker is heard by the new controller`() throws {
+    @Test
+    func `the previous controller's broker stays unfenced if it heartbeats to the new controller`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1, 2])
         cluster.controller.resign()
@@ -168,7 +187,7 @@ struct HeartbeatTests {
         #expect(try cluster.pass(.seconds(1), alive: [1]).contains(.fenced(1)) == false)
     }
 
-    @Test func `is not ended by the controller's own pause`() throws {
+    @Test func `a pause of the controller's own process does not fence live brokers`() throws {
         var cluster = Cluster()
         try cluster.start([1, 2])
         cluster.now = cluster.now + .seconds(30)
@@ -179,14 +198,17 @@ struct HeartbeatTests {
         #expect(try cluster.pass(.milliseconds(500), alive: [1]) == [.fenced(2)])
     }
 
-    @Test func `ends in order when it asks to stop`() throws {
+    @Test
+    func `a controlled shutdown completes once all other brokers have seen the leader changes`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[1, 2, 3]])
         let first = try cluster.beat(1, shutdown: true)
         #expect(first == BrokerHeartbeatReply(isCaughtUp: true, isFenced: false, mayStop: false))
         #expect(cluster.partition("t")?.line == "leader 2 isr 2,3")
-        // Everybody else must know first that it leads nothing.
+        // All other brokers must first replay the leader change.
         #expect(try cluster.beat(1, shutdown: true).mayStop == false)
         try cluster.beat(2)
         #expect(try cluster.beat(1, shutdown: true).mayStop == false)
@@ -197,7 +219,7 @@ struct HeartbeatTests {
         #expect(cluster.image.broker(1)?.isFenced == true)
     }
 
-    @Test func `may end at once when it leads nothing or is fenced`() throws {
+    @Test func `a broker that is fenced or leads no partition may shut down immediately`() throws {
         var cluster = Cluster()
         try cluster.start([1, 2])
         #expect(try cluster.beat(1, shutdown: true).mayStop)
@@ -205,7 +227,8 @@ struct HeartbeatTests {
         #expect(try cluster.beat(2, shutdown: true).mayStop)
     }
 
-    @Test func `loses with a directory what lies in it`() throws {
+    @Test func `a broker leaves the ISR of only the partitions in its failed log directory`() throws
+    {
         var cluster = Cluster()
         try cluster.register(cluster.request(1, directories: 2))
         try cluster.beat(1)
@@ -231,13 +254,13 @@ struct HeartbeatTests {
         #expect(cluster.partition("a")?.line == "leader 1 isr 1,2")
         #expect(cluster.partition("b")?.line == "leader 2 isr 2")
         #expect(cluster.image.broker(1)?.directories == [Cluster.directory(1, 0)])
-        // The last directory takes the broker with it.
+        // Losing the last directory fences the broker.
         #expect(try cluster.beat(1, offline: [Cluster.directory(1, 0)]).isFenced)
         #expect(cluster.partition("a")?.line == "leader 2 isr 2")
         #expect(cluster.violations == [])
     }
 
-    @Test func `is refused under another epoch`() throws {
+    @Test func `a heartbeat with the wrong broker epoch fails with STALE_BROKER_EPOCH`() throws {
         var cluster = Cluster()
         try cluster.start([1])
         let beat = BrokerHeartbeat(broker: 1, epoch: 999, metadataOffset: 9)

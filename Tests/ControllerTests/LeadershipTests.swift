@@ -7,9 +7,9 @@ import Testing
 
 @testable import Controller
 
-@Suite("A controller's leadership")
+@Suite("Controller activation and resignation")
 struct LeadershipTests {
-    @Test func `forgets what was not committed when it ends`() throws {
+    @Test func `a controller discards uncommitted changes when it resigns`() throws {
         var cluster = Cluster()
         try cluster.start([1, 2])
         try cluster.create("kept", [[1, 2]])
@@ -24,7 +24,7 @@ struct LeadershipTests {
         #expect(cluster.controller.nextDeadline == nil)
     }
 
-    @Test func `shows what is committed as far as it is committed`() throws {
+    @Test func `the committed image contains only the records committed so far`() throws {
         var cluster = Cluster()
         try cluster.start([1])
         cluster.commitsAtOnce = false
@@ -38,7 +38,7 @@ struct LeadershipTests {
         #expect(cluster.controller.lastPendingOffset == nil)
     }
 
-    @Test func `begins with what others committed`() throws {
+    @Test func `a standby controller becomes active with the image that it replayed`() throws {
         var cluster = Cluster()
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[1, 2, 3]], configs: [("min.insync.replicas", "2")])
@@ -52,7 +52,10 @@ struct LeadershipTests {
         #expect(standby.nextDeadline == .zero + .milliseconds(500))
     }
 
-    @Test func `ends a transaction that its predecessor left open`() throws {
+    @Test
+    func `a new active controller aborts a metadata transaction left open by its predecessor`()
+        throws
+    {
         let settings = ControllerSettings(nodeID: 101, clusterID: "cluster", broker: .init())
         var controller = Controller(settings, seed: 9)
         var topic = TopicRecord()
@@ -70,16 +73,17 @@ struct LeadershipTests {
         #expect(controller.image.topicCount == 0)
     }
 
-    @Test func `of a new cluster begins with the levels it was formatted for`() throws {
+    @Test func `the first controller of a new cluster writes the bootstrap feature levels`() throws
+    {
         let cluster = Cluster(elr: true)
         #expect(cluster.image.metadataVersion == .newest)
         #expect(cluster.image.hasEligibleLeaderReplicas)
-        // One more: the cluster's own min.insync.replicas.
+        // The extra record is the cluster-wide min.insync.replicas.
         #expect(cluster.log.count == BootstrapRecords.levels.count + 1)
     }
 
-    /// It would be found there by every controller after this one.
-    @Test func `lets no wrong decision come into the log`() throws {
+    /// Once in the log, such a record would affect every later controller.
+    @Test func `records that violate an invariant are rejected before they are appended`() throws {
         var cluster = Cluster()
         try cluster.start([1, 2, 3])
         let topic = try cluster.create("t", [[1, 2, 3]])
@@ -104,7 +108,7 @@ struct LeadershipTests {
         #expect(cluster.partition("t")?.line == "leader 1 isr 1,2")
     }
 
-    @Test func `writes a no-op when nothing else is written`() throws {
+    @Test func `the controller writes a no-op record when the log is idle`() throws {
         var settings = ControllerSettings(nodeID: 1, clusterID: "cluster", broker: .init())
         settings.noOpInterval = .milliseconds(500)
         var controller = Controller(settings, seed: 1)
@@ -117,11 +121,13 @@ struct LeadershipTests {
     }
 }
 
-@Suite("A cluster under random failures")
+@Suite("Controller under random failures")
 struct RandomFailureTests {
-    /// raft.md R1 and R10, and that the log alone gives the same image.
+    /// Also checks that replaying the log reproduces the controller's image.
     @Test(arguments: 0..<40 as Range<UInt64>)
-    func `keeps its invariants`(seed: UInt64) throws {
+    func `partition invariants hold under random broker failures and admin operations`(seed: UInt64)
+        throws
+    {
         var chance = PRNG(seed: seed)
         var cluster = Cluster(seed: seed, elr: seed % 2 == 0)
         let brokers: [BrokerID] = [1, 2, 3, 4]
@@ -175,7 +181,7 @@ struct RandomFailureTests {
         #expect(replayed == cluster.image)
     }
 
-    /// An operator gives a partition other replicas, or ends that.
+    /// Starts or cancels a reassignment of a random partition.
     private func moveSomething(
         among brokers: [BrokerID], _ cluster: inout Cluster, _ chance: inout PRNG
     ) {
@@ -186,7 +192,7 @@ struct RandomFailureTests {
         cluster.take(cluster.controller.reassign([wish], mayChangeFactor: true))
     }
 
-    /// A leader that knows the present state asks for some ISR.
+    /// Sends an AlterPartition request with current epochs and a random ISR for a random partition.
     private func alterSomething(_ cluster: inout Cluster, _ chance: inout PRNG) throws {
         let topic: Identifier = "t\(chance.below(4))"
         let number = Int32(chance.below(5))

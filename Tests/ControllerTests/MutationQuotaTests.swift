@@ -5,8 +5,8 @@ import Testing
 
 @testable import Controller
 
-/// A client that may create and delete five partitions.
-@Suite("A client at its limit of partitions")
+/// The client's quota allows it to create or delete five partitions.
+@Suite("Controller mutation quota")
 struct MutationQuotaTests {
     private final class Quota {
         var left = 5
@@ -21,7 +21,7 @@ struct MutationQuotaTests {
         NewTopic(name: name, partitions: partitions, replicationFactor: 1)
     }
 
-    @Test func `creates topics until it is reached`() throws {
+    @Test func `topic creation is throttled once the mutation quota is exhausted`() throws {
         var cluster = Cluster()
         try cluster.start([1])
         let quota = Quota()
@@ -36,7 +36,7 @@ struct MutationQuotaTests {
         #expect(cluster.image.topicCount == 2)
     }
 
-    @Test func `adds and deletes partitions until it is reached`() throws {
+    @Test func `adding partitions and deleting topics count against the mutation quota`() throws {
         var cluster = Cluster()
         try cluster.start([1])
         for name in ["a", "b", "c"] { try cluster.create(Identifier(name), [[1], [1]]) }

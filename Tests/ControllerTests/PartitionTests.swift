@@ -6,7 +6,7 @@ import Testing
 
 @testable import Controller
 
-@Suite("A leader's change of its ISR")
+@Suite("AlterPartition")
 struct AlterPartitionTests {
     private func cluster() throws -> Cluster {
         var cluster = Cluster()
@@ -15,7 +15,7 @@ struct AlterPartitionTests {
         return cluster
     }
 
-    @Test func `shrinks and grows it, one partition epoch at a time`() throws {
+    @Test func `each ISR shrink or expansion increments the partition epoch`() throws {
         var cluster = try cluster()
         #expect(try cluster.alter("t", isr: [1, 2]) == .none)
         #expect(cluster.partition("t")?.line == "leader 1 isr 1,2")
@@ -27,7 +27,9 @@ struct AlterPartitionTests {
         #expect(cluster.partition("t")?.partitionEpoch == 2)
     }
 
-    @Test func `is refused by the first rule it breaks`() throws {
+    @Test func `an invalid AlterPartition request fails with the error of the first failed check`()
+        throws
+    {
         var cluster = try cluster()
         try cluster.alter("t", isr: [1, 2])
         try cluster.beat(1, fence: true)
@@ -60,9 +62,9 @@ struct AlterPartitionTests {
         #expect(cluster.partition("t")?.line == "leader 2 isr 2")
     }
 
-    @Test func `without the leader hands the leadership to its first member`() throws {
+    @Test func `a new ISR that omits the leader transfers leadership to its first member`() throws {
         var cluster = try cluster()
-        // Fenced meanwhile, one that is not in the ISR, nobody: the leader stays.
+        // The leader is unchanged if the successor is outside the ISR, is absent or has a stale broker epoch.
         try cluster.alter("t", isr: [1, 3])
         #expect(try cluster.alter("t", isr: [2]) == .invalidRequest)
         #expect(try cluster.alter("t", isr: []) == .invalidRequest)
@@ -72,12 +74,12 @@ struct AlterPartitionTests {
         #expect(try cluster.alter("t", isr: [3, 2]) == .newLeaderElected)
         #expect(cluster.partition("t")?.line == "leader 3 isr 3,2")
         #expect(cluster.partition("t")?.leaderEpoch == 1)
-        // Whoever stood down comes back as others do.
+        // The former leader rejoins the ISR like any other follower.
         #expect(try cluster.alter("t", isr: [1, 2, 3]) == .none)
         #expect(cluster.partition("t")?.line == "leader 3 isr 1,2,3")
     }
 
-    @Test func `does not count on a broker that is shutting down`() throws {
+    @Test func `a broker in controlled shutdown cannot be added to the ISR`() throws {
         var cluster = try cluster()
         try cluster.create("u", [[3, 1]])
         try cluster.beat(3, shutdown: true)
@@ -85,7 +87,8 @@ struct AlterPartitionTests {
         #expect(try cluster.alter("t", isr: [1, 2, 3]) == .ineligibleReplica)
     }
 
-    @Test func `ends an unclean leader's recovery`() throws {
+    @Test func `an uncleanly elected leader must report recovery before it expands the ISR`() throws
+    {
         var cluster = try cluster()
         try cluster.alter("t", isr: [1])
         try cluster.beat(1, fence: true)
@@ -100,7 +103,9 @@ struct AlterPartitionTests {
         #expect(cluster.partition("t")?.recoveryState == .recovered)
     }
 
-    @Test func `finishes a reassignment and tells a leader that must go`() throws {
+    @Test func `completing a reassignment that removes the leader returns NEW_LEADER_ELECTED`()
+        throws
+    {
         var cluster = try cluster()
         try cluster.start([4])
         var record = PartitionChangeRecord()
@@ -120,21 +125,23 @@ struct AlterPartitionTests {
     }
 }
 
-@Suite("An election")
+@Suite("Partition leader election")
 struct ElectionTests {
-    @Test func `goes by the replica list among those in sync`() throws {
+    @Test func `a leader election chooses the first in-sync replica in the replica list`() throws {
         var cluster = Cluster()
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[3, 1, 2]])
         try cluster.alter("t", isr: [2, 3])
         try cluster.beat(3, fence: true)
         #expect(cluster.partition("t")?.line == "leader 2 isr 2")
-        // Its return does not take the leadership away.
+        // The preferred replica does not regain leadership just by being unfenced.
         try cluster.beat(3)
         #expect(cluster.partition("t")?.line == "leader 2 isr 2")
     }
 
-    @Test func `brings the preferred leader back on command, and says why not`() throws {
+    @Test func `ElectLeaders elects the preferred replica or returns the reason why it cannot`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2], [2, 1]])
@@ -159,7 +166,7 @@ struct ElectionTests {
         #expect(elect([TopicPartition("t", 0)], true) == [.eligibleLeadersNotAvailable])
     }
 
-    @Test func `brings preferred leaders back by itself after a while`() throws {
+    @Test func `leadership returns to the preferred replica after the rebalance interval`() throws {
         var cluster = Cluster()
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2]])
@@ -171,7 +178,9 @@ struct ElectionTests {
         #expect(cluster.partition("t")?.leader == 1)
     }
 
-    @Test func `is unclean only where that is allowed, and at once when it is`() throws {
+    @Test func `an unclean election happens only if enabled, and immediately after it is enabled`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1, 2])
         try cluster.create("safe", [[1, 2]])
@@ -201,14 +210,16 @@ struct EligibleReplicaTests {
         return cluster
     }
 
-    @Test func `are kept below the minimum and forgotten above`() throws {
+    @Test func `the ELR is maintained while the ISR is below min ISR and cleared once it recovers`()
+        throws
+    {
         var cluster = try cluster()
         try cluster.alter("t", isr: [1, 2])
         #expect(cluster.partition("t")?.line == "leader 1 isr 1,2")
         try cluster.alter("t", isr: [1])
         #expect(cluster.partition("t")?.line == "leader 1 isr 1 elr 2")
         try cluster.beat(1, fence: true)
-        // 2 is complete, so it may lead; 1 was in sync, so it stays eligible.
+        // Broker 2 has all committed records, so it may lead. Broker 1 was in sync, so it becomes eligible.
         #expect(cluster.partition("t")?.line == "leader 2 isr 2 elr 1")
         #expect(cluster.partition("t")?.recoveryState == .recovered)
         try cluster.alter("t", isr: [2, 3])
@@ -216,7 +227,7 @@ struct EligibleReplicaTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `lead when the whole ISR is gone, whoever returns first`() throws {
+    @Test func `with an empty ISR the first eligible replica to return becomes leader`() throws {
         var cluster = try cluster()
         for broker in [1, 2, 3] as [BrokerID] { try cluster.beat(broker, fence: true) }
         #expect(cluster.partition("t")?.line == "leader -1 isr  elr 2,3")
@@ -229,10 +240,10 @@ struct EligibleReplicaTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `leave the last known leader as the last resort`() throws {
+    @Test func `the last known leader is elected when both the ISR and the ELR are empty`() throws {
         var cluster = try cluster()
         for broker in [1, 2, 3] as [BrokerID] { try cluster.beat(broker, fence: true) }
-        // 2 and 3 come back without what they had: nobody is eligible any more.
+        // Brokers 2 and 3 restart after an unclean shutdown, which empties the ELR.
         for broker in [2, 3] as [BrokerID] {
             cluster.controller.connectionLost(by: broker, wasClosed: true, now: cluster.now)
             try cluster.register(cluster.request(broker, incarnation: 2))
@@ -245,7 +256,7 @@ struct EligibleReplicaTests {
         #expect(cluster.partition("t")?.recoveryState == .recovering)
     }
 
-    @Test func `stay where nobody is in sync when the minimum changes`() throws {
+    @Test func `changing min ISR keeps the ELR of a partition with an empty ISR`() throws {
         var cluster = try cluster()
         for broker in [1, 2, 3] as [BrokerID] { try cluster.beat(broker, fence: true) }
         let change = ConfigAlteration(
@@ -257,8 +268,9 @@ struct EligibleReplicaTests {
         #expect(cluster.partition("t")?.leader == 2)
     }
 
-    /// Else the other could lead next, without what this one has committed alone.
-    @Test func `are forgotten when one of them may commit alone`() throws {
+    /// Otherwise another eligible replica could be elected next without the records that the leader committed alone.
+    @Test func `the ELR is cleared when a leader is elected from it with a min ISR of one`() throws
+    {
         var cluster = try cluster()
         for broker in [1, 2, 3] as [BrokerID] { try cluster.beat(broker, fence: true) }
         let change = ConfigAlteration(
@@ -269,7 +281,7 @@ struct EligibleReplicaTests {
         #expect(cluster.partition("t")?.line == "leader 2 isr 2")
     }
 
-    @Test func `are forgotten when the minimum changes`() throws {
+    @Test func `changing min ISR clears the ELR of a partition with a non-empty ISR`() throws {
         var cluster = try cluster()
         try cluster.alter("t", isr: [1])
         let change = ConfigAlteration(

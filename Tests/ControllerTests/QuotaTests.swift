@@ -5,7 +5,7 @@ import Testing
 
 @testable import Controller
 
-@Suite("A change of quotas")
+@Suite("Client quota changes")
 struct QuotaTests {
     private let ann = QuotaEntity.Part(type: "user", name: "ann")
     private let everyClient = QuotaEntity.Part(type: "client-id", name: nil)
@@ -20,7 +20,7 @@ struct QuotaTests {
                 0]?.code
     }
 
-    @Test func `sets and removes limits`() {
+    @Test func `client quotas can be set and removed`() {
         var cluster = Cluster()
         let entity = QuotaEntity([ann, everyClient])
         let limits: [(key: String, value: Double?)] = [
@@ -31,17 +31,17 @@ struct QuotaTests {
         #expect(alter(&cluster, [everyClient, ann], limits) == nil)
         #expect(cluster.image.quotas[entity]?["producer_byte_rate"] == 1024)
         #expect(cluster.image.quotas[entity]?["request_percentage"] == 12.5)
-        // What changes nothing writes nothing.
+        // Setting the same values again writes no record.
         let same = cluster.controller.alterQuotas(
             [QuotaAlteration([ann, everyClient], limits)], validateOnly: false)
         #expect(same.records.isEmpty)
         #expect(alter(&cluster, [ann, everyClient], limits.map { ($0.key, nil) }) == nil)
         #expect(!cluster.image.hasQuotas)
-        // To remove what is not there is no mistake.
+        // Removing a quota that does not exist succeeds.
         #expect(alter(&cluster, [ann], [("producer_byte_rate", nil)]) == nil)
     }
 
-    @Test func `is refused for what is wrong with it, and changes nothing`() {
+    @Test func `an invalid quota change is rejected and has no effect`() {
         var cluster = Cluster()
         let good: (key: String, value: Double?) = ("producer_byte_rate", 1)
         let cases: [([QuotaEntity.Part], [(key: String, value: Double?)])] = [
@@ -67,7 +67,7 @@ struct QuotaTests {
         #expect(!cluster.image.hasQuotas)
     }
 
-    @Test func `is refused where an entity stands twice, and made where it stands once`() {
+    @Test func `a duplicated quota entity is rejected while the other entities are applied`() {
         var cluster = Cluster()
         let twice = QuotaAlteration([ann], [("producer_byte_rate", 1)])
         let once = QuotaAlteration([address], [("connection_creation_rate", 1)])
@@ -78,7 +78,7 @@ struct QuotaTests {
         #expect(cluster.image.quota(.connectionCreationRate, address: "10.0.0.2") == nil)
     }
 
-    @Test func `is refused among more than one operation may change`() {
+    @Test func `a quota request with too many entities fails with POLICY_VIOLATION`() {
         var cluster = Cluster()
         let many = (0...cluster.controller.recordsMax).map {
             QuotaAlteration([.init(type: "user", name: "\($0)")], [("producer_byte_rate", 1)])
@@ -90,13 +90,13 @@ struct QuotaTests {
         #expect(!cluster.image.hasQuotas)
     }
 
-    @Test func `holds for whom it names first`() {
+    @Test func `the quota of the most specific matching entity applies`() {
         var cluster = Cluster()
         func user(_ name: Identifier?) -> QuotaEntity.Part { .init(type: "user", name: name) }
         func client(_ name: Identifier?) -> QuotaEntity.Part {
             .init(type: "client-id", name: name)
         }
-        // From the farthest to the nearest (KIP-55), with who shares the limit.
+        // The entities from least to most specific (KIP-55), each with the group that shares its quota.
         let order: [([QuotaEntity.Part], QuotaShare)] = [
             ([client(nil)], QuotaShare(user: nil, clientID: "c")),
             ([client("c")], QuotaShare(user: nil, clientID: "c")),

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Controller
 
-@Suite("A reassignment")
+@Suite("Partition reassignment")
 struct ReassignmentTests {
     private func cluster() throws -> Cluster {
         var cluster = Cluster()
@@ -35,7 +35,7 @@ struct ReassignmentTests {
             + "\(partition.leader?.rawValue ?? -1)"
     }
 
-    @Test func `is done when the new replicas are in sync`() throws {
+    @Test func `a reassignment completes when the new replicas are in sync`() throws {
         var cluster = try cluster()
         let epoch = try #require(cluster.partition("t")?.leaderEpoch)
         #expect(reassign(&cluster, to: [4, 2, 5]) == nil)
@@ -43,7 +43,7 @@ struct ReassignmentTests {
         #expect(cluster.partition("t")?.leaderEpoch == epoch)
         #expect(try cluster.alter("t", isr: [1, 2, 3, 4]) == .none)
         #expect(state(cluster) == "4,2,5,1,3 adding 4,5 removing 1,3 isr 1,2,3,4 leader 1")
-        // The leader leaves: it is told that another one was elected.
+        // The reassignment removes the leader, which gets NEW_LEADER_ELECTED.
         #expect(try cluster.alter("t", isr: [1, 2, 3, 4, 5]) == .newLeaderElected)
         #expect(state(cluster) == "4,2,5 adding  removing  isr 2,4,5 leader 4")
         #expect(cluster.partition("t")?.leaderEpoch == epoch.next)
@@ -52,7 +52,10 @@ struct ReassignmentTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `to fewer replicas is done at once, with a new leader epoch`() throws {
+    @Test
+    func `a reassignment that only removes replicas completes immediately with a new leader epoch`()
+        throws
+    {
         var cluster = try cluster()
         let epoch = try #require(cluster.partition("t")?.leaderEpoch)
         #expect(
@@ -62,7 +65,7 @@ struct ReassignmentTests {
         #expect(cluster.partition("t")?.leaderEpoch == epoch.next)
     }
 
-    @Test func `is ended, and what was before holds again`() throws {
+    @Test func `cancelling a reassignment restores the original replicas`() throws {
         var cluster = try cluster()
         #expect(reassign(&cluster, to: nil) == .noReassignmentInProgress)
         reassign(&cluster, to: [4, 5, 1])
@@ -72,7 +75,8 @@ struct ReassignmentTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `cannot be ended if only new replicas are in sync, unless unclean leaders may be`()
+    @Test
+    func `cancelling a reassignment with only new replicas in sync requires unclean election`()
         throws
     {
         var cluster = try cluster()
@@ -90,7 +94,9 @@ struct ReassignmentTests {
     }
 
     @Test(arguments: [false, true])
-    func `is not ended while none of the former replicas can lead`(hasELR: Bool) throws {
+    func `a reassignment cannot be cancelled while no original replica can lead`(hasELR: Bool)
+        throws
+    {
         var cluster = Cluster(elr: hasELR)
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[1]], configs: [("unclean.leader.election.enable", "true")])
@@ -107,17 +113,20 @@ struct ReassignmentTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `takes the place of one under way`() throws {
+    @Test func `a new reassignment replaces the one in progress`() throws {
         var cluster = try cluster()
         reassign(&cluster, to: [4, 2, 3])
         reassign(&cluster, to: [4, 5, 2])
-        // 4 was being added and is not in sync yet: it still counts.
+        // Broker 4 was being added and is not in sync yet, so it stays among the adding replicas.
         #expect(state(cluster) == "4,5,2,1,3 adding 4,5 removing 1,3 isr 1,2,3 leader 1")
         reassign(&cluster, to: [1, 2, 3])
         #expect(state(cluster) == "1,2,3 adding  removing  isr 1,2,3 leader 1")
     }
 
-    @Test func `is refused for replicas that cannot be`() throws {
+    @Test
+    func `a reassignment with invalid replicas or an unknown or duplicate partition is rejected`()
+        throws
+    {
         var cluster = try cluster()
         #expect(reassign(&cluster, to: []) == .invalidReplicaAssignment)
         #expect(reassign(&cluster, to: [1, 1]) == .invalidReplicaAssignment)
@@ -130,7 +139,7 @@ struct ReassignmentTests {
         #expect(state(cluster) == "1,2,3 adding  removing  isr 1,2,3 leader 1")
     }
 
-    @Test func `is listed while it is under way`() throws {
+    @Test func `a reassignment is listed while it is in progress`() throws {
         var cluster = try cluster()
         #expect(cluster.image.reassignments(of: nil).isEmpty)
         reassign(&cluster, to: [4, 2, 3])

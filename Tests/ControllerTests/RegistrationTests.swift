@@ -6,9 +6,9 @@ import Testing
 
 @testable import Controller
 
-@Suite("A broker's registration")
+@Suite("Broker registration")
 struct RegistrationTests {
-    @Test func `starts fenced, with the record's offset as epoch`() throws {
+    @Test func `a newly registered broker is fenced and its epoch is the record's offset`() throws {
         var cluster = Cluster()
         let offset = cluster.nextOffset
         let epoch = try cluster.register(cluster.request(1))
@@ -17,7 +17,9 @@ struct RegistrationTests {
         #expect(cluster.image.broker(1)?.isMartlet == true)
     }
 
-    @Test func `is refused for what is wrong in it`() throws {
+    @Test func `a registration with an invalid cluster id, directories or features is rejected`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.register(cluster.request(2))
         let cases: [(ErrorCode, (inout BrokerEnrollment) -> Void)] = [
@@ -41,7 +43,9 @@ struct RegistrationTests {
         #expect(cluster.image.broker(1) == nil)
     }
 
-    @Test func `of the same process again keeps epoch and fencing`() throws {
+    @Test func `registering the same incarnation again keeps the broker's epoch and fencing state`()
+        throws
+    {
         var cluster = Cluster()
         let epoch = try cluster.register(cluster.request(1))
         try cluster.beat(1)
@@ -52,7 +56,8 @@ struct RegistrationTests {
         #expect(cluster.image.broker(1)?.rack == "r9")
     }
 
-    @Test func `of another process is refused while the old one lives`() throws {
+    @Test func `a new incarnation cannot register until the old one's session has expired`() throws
+    {
         var cluster = Cluster()
         try cluster.start([1])
         let other = cluster.request(1, incarnation: 2)
@@ -65,7 +70,7 @@ struct RegistrationTests {
     }
 
     @Test
-    func `of a restarted process is not held up by the old session once its connection broke`()
+    func `a restarted broker can register immediately once its old connection is lost`()
         throws
     {
         var cluster = Cluster()
@@ -74,7 +79,8 @@ struct RegistrationTests {
         #expect(refusal { try cluster.register(cluster.request(1, incarnation: 2)) } == nil)
     }
 
-    @Test func `of a new process during a controlled shutdown is allowed`() throws {
+    @Test func `a new incarnation can register while the old one is in controlled shutdown`() throws
+    {
         var cluster = Cluster()
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2]])
@@ -84,7 +90,9 @@ struct RegistrationTests {
         #expect(cluster.image.broker(1)?.isInControlledShutdown == false)
     }
 
-    @Test func `takes what an unclean predecessor had in ISR and ELR`() throws {
+    @Test func `registering after an unclean shutdown removes the broker from the ISR and ELR`()
+        throws
+    {
         var cluster = Cluster(elr: true)
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[1, 2, 3]], configs: [("min.insync.replicas", "3")])
@@ -94,14 +102,16 @@ struct RegistrationTests {
         cluster.controller.connectionLost(by: 3, wasClosed: true, now: cluster.now)
         try cluster.register(cluster.request(2, incarnation: 2))
         #expect(cluster.partition("t")?.line == "leader 1 isr 1,3")
-        // A process that brings what its predecessor had is merely fenced.
+        // A broker that reports its previous epoch is only fenced, so it stays eligible.
         let epoch = try #require(cluster.image.broker(3)?.epoch)
         try cluster.register(cluster.request(3, incarnation: 2, previousEpoch: epoch))
         #expect(cluster.partition("t")?.line == "leader 1 isr 1 elr 3")
         #expect(cluster.violations == [])
     }
 
-    @Test func `on another disk begins its replicas anew there, and nobody counts on them`() throws
+    @Test
+    func `a broker with a replaced disk leaves the ISR and its replicas move to the new disk`()
+        throws
     {
         var cluster = Cluster(elr: true)
         try cluster.start([1, 2])
@@ -109,7 +119,7 @@ struct RegistrationTests {
         try cluster.create("alone", [[2]])
         cluster.controller.connectionLost(by: 2, wasClosed: true, now: cluster.now)
         let epoch = try #require(cluster.image.broker(2)?.epoch)
-        // Even if it says that it brings all that it had.
+        // This applies even if the broker reports its previous epoch.
         var request = cluster.request(2, incarnation: 2, previousEpoch: epoch)
         request.directories = [Cluster.directory(2, 7)]
         try cluster.register(request)
@@ -122,7 +132,10 @@ struct RegistrationTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `on another disk leaves the last of an ISR leaderless`() throws {
+    @Test
+    func `a partition stays leaderless if its last in-sync replica returns with a replaced disk`()
+        throws
+    {
         var cluster = Cluster(elr: false)
         try cluster.start([1, 2])
         try cluster.create("alone", [[2]])
@@ -136,7 +149,11 @@ struct RegistrationTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `on another disk begins a replica anew only once others go on without it`() throws {
+    @Test
+    func
+        `the last known leader's replica moves to a replaced disk only after another replica leads`()
+        throws
+    {
         var cluster = Cluster(elr: true)
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2]], configs: [("min.insync.replicas", "2")])
@@ -156,7 +173,9 @@ struct RegistrationTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `without a directory that went offline begins nothing anew in the others`() throws {
+    @Test func `a replica in an offline directory is not moved to the broker's other directories`()
+        throws
+    {
         var cluster = Cluster(elr: true)
         try cluster.start([1, 3, 4])
         var request = cluster.request(2, directories: 2)
@@ -173,12 +192,12 @@ struct RegistrationTests {
         try cluster.beat(4, fence: true)
         try cluster.beat(2, offline: [failing])
         #expect(cluster.partition("t")?.line == "leader 1 isr 1,3 elr 2")
-        // Others go on without it, which would be the moment to begin anew.
+        // The ISR recovers without broker 2. A replica in a missing directory would be moved at this point.
         try cluster.beat(4)
         #expect(try cluster.alter("t", isr: [1, 3, 4]) == .none)
         #expect(cluster.partition("t")?.line == "leader 1 isr 1,3,4")
         #expect(cluster.partition("t")?.directory(on: 2) == failing)
-        // Nor when it starts again with both.
+        // The replica also stays in place when the broker restarts with both directories.
         request.incarnationID = UUID(high: 2, low: 2)
         cluster.controller.connectionLost(by: 2, wasClosed: true, now: cluster.now)
         try cluster.register(request)
@@ -186,7 +205,8 @@ struct RegistrationTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `after a kill counts what was acknowledged from memory as lost, and no more`() throws
+    @Test func `a killed broker stays eligible only for topics that fsync before acknowledging`()
+        throws
     {
         var cluster = Cluster(elr: true)
         try cluster.start([1, 2, 3])
@@ -202,14 +222,16 @@ struct RegistrationTests {
         #expect(cluster.violations == [])
     }
 
-    /// Whatever the controller's own file says.
+    /// The controller's own static config must have no effect.
     @Test(arguments: ["true", "false"])
-    func `after a kill is judged by how the broker acknowledged`(ownFile: String) throws {
+    func `a killed broker's eligibility depends on its own effective flush config`(ownFile: String)
+        throws
+    {
         var cluster = Cluster(fileSettings: ["log.flush.before.ack": ownFile], elr: true)
         try cluster.start([1, 2])
         var request = cluster.request(3)
         let name = "log.flush.before.ack"
-        /// What is left of two topics, one of which says itself that it wants the disk, after a kill of broker 3.
+        /// Kills and restarts broker 3, and returns the state of two topics. One of them sets `flush.before.ack=true`.
         func kill() throws -> [String] {
             try cluster.register(request)
             try cluster.beat(3)
@@ -239,7 +261,8 @@ struct RegistrationTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `after an orderly end counts memory as kept`() throws {
+    @Test func `after a clean shutdown a broker stays eligible for topics that skip fsync`() throws
+    {
         var cluster = Cluster(elr: true)
         try cluster.start([1, 2, 3])
         try cluster.create(
@@ -255,7 +278,7 @@ struct RegistrationTests {
         #expect(cluster.partition("memory")?.line == "leader 1 isr 1,2 elr 3")
     }
 
-    @Test func `ends with its removal`() throws {
+    @Test func `unregistering a broker moves its leaderships and rejects its heartbeats`() throws {
         var cluster = Cluster()
         try cluster.start([1, 2])
         try cluster.create("t", [[1, 2]])
@@ -270,8 +293,10 @@ struct RegistrationTests {
                 == .staleBrokerEpoch)
     }
 
-    /// Nobody knows any more what its disks held.
-    @Test func `after its removal makes it eligible for nothing`() throws {
+    /// The controller no longer has the epoch that would prove that the broker's data is intact.
+    @Test func `a broker that registers again after being unregistered is removed from the ELR`()
+        throws
+    {
         var cluster = Cluster(elr: true)
         try cluster.start([1, 2])
         try cluster.create("t", [[2, 1]], configs: [("min.insync.replicas", "2")])
@@ -288,7 +313,9 @@ struct RegistrationTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `of a controller is kept and checked`() throws {
+    @Test func `a controller registration is stored once and rejected for unsupported features`()
+        throws
+    {
         var cluster = Cluster()
         var registration = ControllerRegistration(
             id: 100, incarnationID: UUID(high: 1, low: 1),

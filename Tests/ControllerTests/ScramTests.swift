@@ -7,7 +7,7 @@ import Testing
 
 @testable import Controller
 
-@Suite("A change of SCRAM credentials")
+@Suite("SCRAM credential changes")
 struct ScramTests {
     private func key(_ user: Identifier, _ mechanism: Int8 = 1) -> ScramKey {
         ScramKey(user: user, mechanism: mechanism)
@@ -30,7 +30,7 @@ struct ScramTests {
         }
     }
 
-    @Test func `sets, replaces and removes`() {
+    @Test func `SCRAM credentials can be set, replaced and removed`() {
         var cluster = Cluster()
         #expect(
             alter(&cluster, credential("ben"), credential("ann", 2), credential("ann", 1))
@@ -41,7 +41,7 @@ struct ScramTests {
         #expect(cluster.image.scramCredentials.map(\.key) == [key("ann", 2)])
     }
 
-    @Test func `is refused for what is wrong with it`() {
+    @Test func `an invalid SCRAM credential change is rejected with the matching error`() {
         var cluster = Cluster()
         let cases: [(ScramAlteration, ErrorCode)] = [
             (credential(""), .unacceptableCredential),
@@ -59,7 +59,7 @@ struct ScramTests {
         #expect(cluster.image.scramCredentials.isEmpty)
     }
 
-    @Test func `is made for a user as a whole or not at all`() {
+    @Test func `the SCRAM credential changes for one user apply atomically`() {
         var cluster = Cluster()
         #expect(
             alter(&cluster, credential("ann"), credential("ann", 3), credential("ben"))
@@ -70,7 +70,7 @@ struct ScramTests {
         #expect(cluster.image.scramCredentials.map(\.key) == [key("ben"), key("cy")])
     }
 
-    @Test func `needs a metadata version that has them`() {
+    @Test func `SCRAM credentials are rejected if the metadata version does not support them`() {
         var cluster = Cluster(metadataVersion: 10)
         #expect(alter(&cluster, credential("ann")) == ["ann: UNSUPPORTED_VERSION"])
     }

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Controller
 
-@Suite("A change of settings")
+@Suite("Config changes")
 struct SettingsTests {
     private func alter(
         _ cluster: inout Cluster, _ resource: ConfigResource,
@@ -28,7 +28,10 @@ struct SettingsTests {
         return cluster
     }
 
-    @Test func `sets, removes, appends and subtracts`() throws {
+    @Test
+    func `IncrementalAlterConfigs sets, deletes, appends to and subtracts from a topic config`()
+        throws
+    {
         var cluster = try cluster()
         #expect(
             alter(
@@ -42,7 +45,7 @@ struct SettingsTests {
         #expect(alter(&cluster, topic, [.init("retention.ms", .delete, nil)]) == nil)
         #expect(cluster.image.config("retention.ms", of: topic) == nil)
         #expect(cluster.image.config("cleanup.policy", of: topic) == "compact")
-        // What changes nothing writes nothing.
+        // Setting the same value again writes no record.
         let same = cluster.controller.alterConfigs(
             [ConfigAlteration(topic, [.init("cleanup.policy", .set, "compact")])],
             validateOnly: false)
@@ -77,8 +80,8 @@ struct SettingsTests {
                 + "It must be set for one broker, not for all.")
     }
 
-    /// A broker reads the files that its settings name when they are set again (KIP-226).
-    @Test func `of a broker is written again when nothing differs`() throws {
+    /// A broker reloads the files that its configs name when those configs are set again (KIP-226).
+    @Test func `a broker config is written again even if its value is unchanged`() throws {
         var cluster = try cluster()
         let entry = ConfigAlteration.Entry("ssl.keystore.location", .set, "/k")
         #expect(alter(&cluster, one, [entry]) == nil)
@@ -87,7 +90,7 @@ struct SettingsTests {
         #expect(same.records.count == 1)
     }
 
-    @Test func `is refused for what is wrong with it, and changes nothing`() throws {
+    @Test func `an invalid config change is rejected and has no effect`() throws {
         var cluster = try cluster()
         let cases: [(ConfigResource, [ConfigAlteration.Entry], ErrorCode)] = [
             (topic, [.init("nonsense", .set, "1")], .invalidConfig),
@@ -121,7 +124,7 @@ struct SettingsTests {
         #expect(cluster.image.configs.isEmpty)
     }
 
-    @Test func `is only tried when that is asked`() throws {
+    @Test func `a validate-only config change is checked but not applied`() throws {
         var cluster = try cluster()
         #expect(alter(&cluster, topic, [.init("retention.ms", .set, "7")], only: true) == nil)
         #expect(
@@ -130,7 +133,7 @@ struct SettingsTests {
         #expect(cluster.image.configs.isEmpty)
     }
 
-    @Test func `of all brokers is the default of topics`() throws {
+    @Test func `a cluster-wide broker config becomes the default for topics`() throws {
         var cluster = try cluster()
         #expect(
             alter(&cluster, everybody, [.init("unclean.leader.election.enable", .set, "true")])
@@ -144,13 +147,13 @@ struct SettingsTests {
         #expect(cluster.controller.draft.rules(for: "t").minInSync == 2)
     }
 
-    @Test func `of one broker's minimum is refused while eligible replicas are kept`() throws {
+    @Test func `a per-broker min ISR is rejected while ELR is enabled`() throws {
         var cluster = try cluster(elr: true)
         #expect(alter(&cluster, one, [.init("min.insync.replicas", .set, "2")]) == .invalidConfig)
         #expect(alter(&cluster, everybody, [.init("min.insync.replicas", .set, "2")]) == nil)
     }
 
-    @Test func `as a whole forgets what is not named`() throws {
+    @Test func `legacy AlterConfigs deletes the keys that the request omits`() throws {
         var cluster = try cluster()
         #expect(
             alter(
@@ -164,7 +167,7 @@ struct SettingsTests {
         #expect(cluster.image.config("segment.ms", of: topic) == "10")
     }
 
-    @Test func `as a whole has no nulls`() throws {
+    @Test func `legacy AlterConfigs rejects null values`() throws {
         var cluster = try cluster()
         #expect(alter(&cluster, topic, [.init("retention.ms", .set, "7")]) == nil)
         let result = cluster.controller.replaceConfigs(
@@ -174,7 +177,7 @@ struct SettingsTests {
         #expect(cluster.image.config("retention.ms", of: topic) == "7")
     }
 
-    @Test func `hands out blocks of producer ids once`() throws {
+    @Test func `producer id blocks do not overlap and require the current broker epoch`() throws {
         var cluster = try cluster()
         let epoch = try #require(cluster.image.broker(1)?.epoch)
         #expect(
@@ -188,7 +191,7 @@ struct SettingsTests {
                 == .staleBrokerEpoch)
     }
 
-    @Test func `of a group stays within the broker's bounds`() throws {
+    @Test func `a group config outside the broker's bounds is rejected`() throws {
         var cluster = try cluster()
         let group = ConfigResource(.group, "g")
         let (session, heartbeat) = ("consumer.session.timeout.ms", "consumer.heartbeat.interval.ms")

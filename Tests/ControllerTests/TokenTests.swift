@@ -6,11 +6,11 @@ import Testing
 
 @testable import Controller
 
-@Suite("A delegation token")
+@Suite("Delegation tokens")
 struct TokenTests {
     private static let hour: Int64 = 3_600_000
 
-    /// Tokens live for an hour without renewal, and for five with.
+    /// Creates a cluster whose tokens expire after one hour without renewal, and after five hours at most.
     private func cluster(
         secret: String? = "secret", metadataVersion: Int16 = 30
     ) -> Cluster {
@@ -34,7 +34,7 @@ struct TokenTests {
         return cluster.take(try cluster.controller.createToken(token, at: now))
     }
 
-    @Test func `has an end that renewals reach and never pass`() throws {
+    @Test func `renewals extend a delegation token only up to its maximum lifetime`() throws {
         var cluster = cluster()
         let token = try issue("t", in: &cluster)
         #expect(token.issueTimestamp == 1_000)
@@ -49,7 +49,9 @@ struct TokenTests {
         #expect(ends == [61, 110, 160, 210, 260, 300, 300])
     }
 
-    @Test func `is renewed for the time that is asked for, even if that is shorter`() throws {
+    @Test func `a token renewal uses the requested period even if that shortens the token's life`()
+        throws
+    {
         var cluster = cluster()
         try issue("t", in: &cluster, lifetime: .minutes(90))
         func renew(_ minutes: Int64) throws -> Int64 {
@@ -64,7 +66,7 @@ struct TokenTests {
         #expect(token.maxTimestamp == 5_401_000)
     }
 
-    @Test func `ends when its owner or a renewer says so`() throws {
+    @Test func `the owner or a renewer can expire a delegation token`() throws {
         var cluster = cluster()
         try issue("a", in: &cluster)
         try issue("b", in: &cluster)
@@ -76,7 +78,10 @@ struct TokenTests {
         #expect(cluster.image.allDelegationTokens.map(\.tokenID) == ["b"])
     }
 
-    @Test func `is nobody else's to change, not even of him who asked for it`() throws {
+    @Test
+    func `no other principal, not even the requester, can renew or expire a delegation token`()
+        throws
+    {
         var cluster = cluster()
         try issue("t", in: &cluster, by: "User:admin")
         #expect(
@@ -96,7 +101,7 @@ struct TokenTests {
                 }
                     == .delegationTokenOwnerMismatch)
         }
-        // That it has expired is said first, as Kafka does.
+        // As in Kafka, the expiry is checked before the ownership.
         let late = Timestamp(1_001 + Self.hour)
         #expect(
             refusal {
@@ -105,7 +110,7 @@ struct TokenTests {
                 == .delegationTokenExpired)
     }
 
-    @Test func `is removed some time after it has expired`() throws {
+    @Test func `an expired delegation token is removed by the next periodic scan`() throws {
         var cluster = cluster()
         try issue("short", in: &cluster, lifetime: .seconds(30), at: 0)
         try issue("long", in: &cluster, at: 0)
@@ -116,7 +121,10 @@ struct TokenTests {
         #expect(cluster.image.allDelegationTokens.map(\.tokenID) == ["long"])
     }
 
-    @Test func `is issued only where there is a secret, and the cluster is new enough`() throws {
+    @Test
+    func `creating a delegation token requires a secret key and a supporting metadata version`()
+        throws
+    {
         for secret in [nil, ""] {
             var cluster = cluster(secret: secret)
             #expect(refusal { try issue("t", in: &cluster) } == .delegationTokenAuthDisabled)
@@ -127,7 +135,7 @@ struct TokenTests {
         #expect(refusal { try issue("t", in: &new) } == nil)
     }
 
-    @Test func `does not name without end, and nobody has too many`() throws {
+    @Test func `the renewers per token and the tokens per requester are limited`() throws {
         var cluster = cluster()
         let many = (0..<1_000).map { "User:somebody-with-a-long-name-\($0)" }
         #expect(
@@ -143,7 +151,7 @@ struct TokenTests {
         #expect(refusal { try issue("t", in: &cluster, by: "User:bob") } == nil)
     }
 
-    @Test func `outlives a snapshot`() throws {
+    @Test func `a delegation token is preserved by a metadata snapshot`() throws {
         var cluster = cluster()
         try issue("t", in: &cluster)
         var image = MetadataImage()

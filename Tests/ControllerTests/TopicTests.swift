@@ -7,9 +7,10 @@ import Testing
 
 @testable import Controller
 
-@Suite("A topic")
+@Suite("Topic creation and deletion")
 struct TopicTests {
-    @Test func `is made with the cluster's defaults, all replicas in sync`() throws {
+    @Test func `a new topic uses the cluster defaults and starts with all replicas in sync`() throws
+    {
         var cluster = Cluster(fileSettings: [
             "num.partitions": "4", "default.replication.factor": "2",
         ])
@@ -30,7 +31,9 @@ struct TopicTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `is refused for what is wrong with it`() throws {
+    @Test func `an invalid topic is rejected without affecting the other topics in the request`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1, 2])
         try cluster.create("a.b", [[1]])
@@ -71,13 +74,13 @@ struct TopicTests {
                 continue
             }
             #expect(error.code == code, "\(error.message ?? "")")
-            // A neighbour is not held back, and nothing of the refused one is left.
+            // The other topic is created, and the rejected topic leaves no records.
             #expect(throws: Never.self) { try result.response[1].outcome.get() }
             #expect(result.records.count == 2)
         }
     }
 
-    @Test func `is only tried when that is asked`() throws {
+    @Test func `a validate-only CreateTopics request writes no records`() throws {
         var cluster = Cluster()
         try cluster.start([1])
         let result = cluster.controller.createTopics(
@@ -87,7 +90,9 @@ struct TopicTests {
         #expect(tried.id == .zero && tried.partitions == 3)
     }
 
-    @Test func `collides with one made by the same request`() throws {
+    @Test func `a topic name that collides with an earlier one in the same request is rejected`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1])
         let results = cluster.take(
@@ -99,7 +104,7 @@ struct TopicTests {
         #expect(cluster.image.topicIDs.keys == ["a.x"])
     }
 
-    @Test func `named twice in a request is refused twice`() throws {
+    @Test func `a topic listed twice in a CreateTopics request is not created`() throws {
         var cluster = Cluster()
         try cluster.start([1])
         let twice = [NewTopic(name: "t"), NewTopic(name: "t")]
@@ -108,7 +113,10 @@ struct TopicTests {
         #expect(result.response.allSatisfy { (try? $0.outcome.get()) == nil })
     }
 
-    @Test func `counts on no fenced broker, and on none at all it is refused`() throws {
+    @Test
+    func `a new topic's ISR omits fenced brokers, and creation fails if all replicas are fenced`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1, 2])
         try cluster.beat(2, fence: true)
@@ -125,7 +133,7 @@ struct TopicTests {
         #expect(error.code == .invalidReplicationFactor)
     }
 
-    @Test func `goes with its settings, by name or id`() throws {
+    @Test func `deleting a topic by name or id also deletes its configs`() throws {
         var cluster = Cluster()
         try cluster.start([1])
         let a = try cluster.create("a", [[1]], configs: [("retention.ms", "5")])
@@ -144,7 +152,7 @@ struct TopicTests {
         #expect(cluster.image.topicID(named: "a") != a)
     }
 
-    @Test func `meant twice is not deleted`() throws {
+    @Test func `DeleteTopics fails if a topic is listed twice or deletion is disabled`() throws {
         var cluster = Cluster()
         try cluster.start([1])
         let a = try cluster.create("a", [[1]])
@@ -161,7 +169,9 @@ struct TopicTests {
                 == .topicDeletionDisabled)
     }
 
-    @Test func `grows by partitions with its replication factor`() throws {
+    @Test func `CreatePartitions adds partitions with the topic's existing replication factor`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1, 2, 3])
         try cluster.create("t", [[1, 2]])
@@ -190,7 +200,9 @@ struct TopicTests {
         #expect(cluster.violations == [])
     }
 
-    @Test func `larger than a batch of the log is there wholly or not at all`() throws {
+    @Test func `a topic whose records exceed one batch is created in a metadata transaction`()
+        throws
+    {
         var cluster = Cluster()
         try cluster.start([1])
         let before = cluster.log.count
@@ -212,7 +224,7 @@ struct TopicTests {
         #expect(next.committedImage.topic(named: "large") == nil)
     }
 
-    @Test func `larger than a batch is refused where nobody reads transactions of the metadata`()
+    @Test func `a topic whose records exceed one batch is rejected without metadata transactions`()
         throws
     {
         var cluster = Cluster(metadataVersion: 12)
@@ -224,7 +236,7 @@ struct TopicTests {
     }
 }
 
-@Suite("Placement")
+@Suite("Replica placement")
 struct PlacementTests {
     private func brokers(
         _ racks: [Identifier?], fenced: Set<Int32> = [], leaving: Set<Int32> = []
@@ -238,7 +250,7 @@ struct PlacementTests {
         }
     }
 
-    @Test func `spreads leaders and followers evenly`() {
+    @Test func `placement spreads leaders and followers evenly over the brokers`() {
         for seed in 0..<20 as Range<UInt64> {
             var chance = PRNG(seed: seed)
             var placer = ReplicaPlacer(brokers([nil, nil, nil]), chance: &chance)
@@ -255,7 +267,7 @@ struct PlacementTests {
         }
     }
 
-    @Test func `puts the replicas of a partition on different racks`() {
+    @Test func `placement puts the replicas of a partition on different racks`() {
         for seed in 0..<20 as Range<UInt64> {
             var chance = PRNG(seed: seed)
             let racks: [Identifier?] = ["a", "a", "b", "b", "c", "c"]
@@ -270,7 +282,7 @@ struct PlacementTests {
         }
     }
 
-    @Test func `uses each broker once, also when racks run out`() {
+    @Test func `placement uses each broker once even with more replicas than racks`() {
         var chance = PRNG(seed: 4)
         var placer = ReplicaPlacer(brokers(["a", "a", "a", "b", nil]), chance: &chance)
         for _ in 0..<50 {
@@ -279,7 +291,8 @@ struct PlacementTests {
         }
     }
 
-    @Test func `takes fenced brokers last and never to lead, and leaves out who is leaving`() {
+    @Test
+    func `placement never makes a fenced broker leader and skips brokers that are shutting down`() {
         for seed in 0..<20 as Range<UInt64> {
             var chance = PRNG(seed: seed)
             var placer = ReplicaPlacer(

@@ -2,9 +2,9 @@ import Coordination
 import Model
 import Testing
 
-@Suite("A queue of deadlines")
+@Suite("DeadlineQueue")
 struct DeadlineQueueTests {
-    @Test func `hands out what is due in the order of time, then of arrival`() {
+    @Test func `due deadlines are popped in time order, with ties in insertion order`() {
         var queue = DeadlineQueue<String>()
         for (name, at) in [("c", 30), ("a", 10), ("b", 20), ("a2", 10), ("d", 40)] {
             queue.add(name, at: Instant(nanoseconds: Int64(at)))
@@ -16,7 +16,7 @@ struct DeadlineQueueTests {
         #expect(queue.count == 1)
     }
 
-    @Test func `agrees with a sorted list, whatever comes in`() {
+    @Test func `the deadline queue pops random entries in the same order as a sorted list`() {
         var chance = PRNG(seed: 7)
         var queue = DeadlineQueue<Int>()
         var list: [(due: Int64, number: Int)] = []
@@ -32,17 +32,17 @@ struct DeadlineQueueTests {
     }
 }
 
-@Suite("The partition of a coordinator's key")
+@Suite("Coordinator key partitioning")
 struct CoordinatedKeyTests {
-    @Test func `is Java's hash modulo the partitions`() {
+    @Test func `a key's partition is its Java hash code modulo the partition count`() {
         // "abc".hashCode() is 96354, "hello".hashCode() 99162322.
         #expect(CoordinatedKey.partition(of: "abc", among: 50) == 4)
         #expect(CoordinatedKey.partition(of: "hello", among: 50) == 22)
         #expect(CoordinatedKey.partition(of: "", among: 50) == 0)
     }
 
-    @Test func `is the first for the hash that has no positive counterpart`() {
-        // Its hash is the smallest number there is.
+    @Test func `a key whose hash code is Int32.min maps to partition 0`() {
+        // This string's Java hash code is `Int32.min`.
         #expect(CoordinatedKey.partition(of: "polygenelubricants", among: 50) == 0)
     }
 }

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Cryptography
 
-@Suite("A SCRAM mechanism")
+@Suite("SCRAM key derivation")
 struct ScramKeysTests {
     private func bytes(_ hex: String) -> SharedBytes {
         let digits = Array(hex)
@@ -17,7 +17,7 @@ struct ScramKeysTests {
     private let salt = "5b6d99689d12358eeca04b141236fa81"
 
     /// User `user`, password `pencil`, 4096 iterations.
-    @Test func `proves both sides as in the example of RFC 7677`() throws {
+    @Test func `SCRAM-SHA-256 keys match the proof and signature in the RFC 7677 example`() throws {
         let salted = try ScramMechanism.sha256.saltedPassword(
             "pencil", salt: bytes(salt), iterations: 4096)
         let keys = try ScramMechanism.sha256.keys(ofSaltedPassword: salted)
@@ -36,8 +36,8 @@ struct ScramKeysTests {
         #expect(try Digest.sha256.hash(clientKey) == keys.storedKey)
     }
 
-    /// By the hashlib of Python.
-    @Test func `makes longer keys of SHA-512`() throws {
+    /// The expected values were computed with Python's hashlib.
+    @Test func `SCRAM-SHA-512 keys match the reference values`() throws {
         let salted = try ScramMechanism.sha512.saltedPassword(
             "pencil", salt: bytes(salt), iterations: 4096)
         let keys = try ScramMechanism.sha512.keys(ofSaltedPassword: salted)
@@ -53,7 +53,7 @@ struct ScramKeysTests {
                         + "59d28ff46f5c9611e6c179256490215ec1ff759cb0df285db89af0f99e613aac"))
     }
 
-    @Test func `takes what is empty`() throws {
+    @Test func `SCRAM key derivation accepts an empty password and salt`() throws {
         for mechanism in ScramMechanism.allCases {
             let salted = try mechanism.saltedPassword("", salt: .empty, iterations: 1)
             #expect(salted.count == (mechanism == .sha256 ? 32 : 64))

@@ -3,20 +3,20 @@ import Cryptography
 import Model
 import Testing
 
-@Suite("The secret of delegation tokens")
+@Suite("TokenSecret")
 struct TokenSecretTests {
     private let secret = TokenSecret("secret")
     private let token = "AAAAAAAAAAAAAAAAAAAAZA"
 
-    /// By the hmac of Python.
-    @Test func `signs a token's id`() throws {
+    /// The expected value was computed with Python's hmac module.
+    @Test func `the HMAC of a delegation token id matches the reference value`() throws {
         #expect(
             try secret.signature(ofToken: token).base64
                 == "d8KEDGrc3oCN8twTDq6r4GiRyVNHdr9/1ZE+K7BVXAM7qLsElNzBFfgj1OGPKtlOwDu+S+WJzeTQAtaZDxFW8A=="
         )
     }
 
-    /// By the hashlib of Python: the signature in base64 is hashed as a password would be.
+    /// The expected values were computed with Python's hashlib, using the base64-encoded HMAC as the password.
     @Test(arguments: [
         (
             ScramMechanism.sha256, "57tu1Bj7hYVCID4MVFWqCLRrH7p6ux7P0Yj2UW6QSE0=",
@@ -28,7 +28,7 @@ struct TokenSecretTests {
             "n1PkZealWh8U0Y/J2jCkZb2v7iL2W5+5KmTykZNQ66Twd2gelNRtRKOqQSisWhdiy8ovg3xhffP83EHDjq/MRQ=="
         ),
     ])
-    func `makes the keys of a login`(
+    func `the SCRAM keys of a delegation token match the reference values`(
         _ mechanism: ScramMechanism, storedKey: String, serverKey: String
     ) throws {
         let keys = try secret.keys(ofToken: token, mechanism)

@@ -4,9 +4,10 @@ import Testing
 
 @testable import Groups
 
-@Suite("A classic group")
+@Suite("Classic group")
 struct ClassicGroupTests {
-    @Test func `sends a new member away with an id, and waits for others when it comes back`() {
+    @Test func `a new member gets MEMBER_ID_REQUIRED, and its rejoin waits for the initial delay`()
+    {
         let play = Play()
         let first = play.joined(play.join())
         #expect(first?.error == .memberIdRequired)
@@ -15,7 +16,7 @@ struct ClassicGroupTests {
         let ticket = play.join("g", id)
         play.pass(.milliseconds(2_900))
         #expect(play.joined(ticket) == nil)
-        // The delay runs again for each newcomer, up to the rebalance time-out.
+        // Each new member extends the initial delay, up to the rebalance timeout.
         play.pass(.milliseconds(3_200))
         let reply = play.joined(ticket)
         #expect(reply?.generation == 1)
@@ -24,14 +25,14 @@ struct ClassicGroupTests {
         #expect(reply?.protocolName == "range")
     }
 
-    @Test func `forgets an id that nobody comes back with`() {
+    @Test func `a pending member that never rejoins expires and leaves no group behind`() {
         let play = Play()
         _ = play.join()
         play.pass(.seconds(11))
         #expect(!play.shard.exists("g"))
     }
 
-    @Test func `hands assignments out once the leader's are stored`() {
+    @Test func `SyncGroup responses are sent only after the leader's assignment is committed`() {
         let play = Play()
         let tickets = (0..<2).map { _ in play.join(takesMemberID: false) }
         play.pass(.seconds(10))
@@ -49,7 +50,7 @@ struct ClassicGroupTests {
         #expect(play.rebalances.map(\.cause) == [.memberJoined])
     }
 
-    @Test func `tells members to join again when another comes, and why it did`() {
+    @Test func `a new member triggers a rebalance, and the history records its cause`() {
         let play = Play()
         let ids = play.stable()
         let ticket = play.join(takesMemberID: false)
@@ -66,7 +67,7 @@ struct ClassicGroupTests {
         #expect(last?.members == 2)
     }
 
-    @Test func `refuses strangers and members of an old generation`() {
+    @Test func `a classic group rejects requests with an unknown member ID or an old generation`() {
         let play = Play()
         let ids = play.stable()
         #expect(play.heartbeat("g", ids[0], 1) == ErrorCode.none)
@@ -80,7 +81,7 @@ struct ClassicGroupTests {
         #expect(play.shard.describeClassic("g")?.state == "Stable")
     }
 
-    @Test func `removes a member that is silent for its session`() {
+    @Test func `a classic group member is removed when its session expires`() {
         let play = Play()
         let ids = play.stable(2)
         play.pass(.seconds(6))
@@ -95,7 +96,8 @@ struct ClassicGroupTests {
         #expect(play.rebalances.last?.member == ids[1])
     }
 
-    @Test func `keeps who waited for an assignment that a dead leader never brought`() {
+    @Test
+    func `a follower waiting in SyncGroup stays in the group when the leader's session expires`() {
         let play = Play()
         let tickets = (0..<2).map { _ in play.join(takesMemberID: false) }
         play.pass(.seconds(6))
@@ -109,7 +111,7 @@ struct ClassicGroupTests {
         #expect(again?.leader == ids[1])
     }
 
-    @Test func `does not wait for ever for who does not join again`() {
+    @Test func `a member that does not rejoin within the rebalance timeout is removed`() {
         let play = Play()
         let ids = play.stable(2)
         _ = play.join(takesMemberID: false)
@@ -125,7 +127,7 @@ struct ClassicGroupTests {
         #expect(play.rebalances.last?.hasTimedOut == true)
     }
 
-    @Test func `removes who does not fetch its assignment`() {
+    @Test func `a member that does not send SyncGroup in time is removed`() {
         let play = Play()
         let tickets = (0..<2).map { _ in play.join(takesMemberID: false) }
         play.pass(.seconds(10))
@@ -138,7 +140,7 @@ struct ClassicGroupTests {
         #expect(play.shard.classic["g"]?.members.keys.sorted() == [ids[0]])
     }
 
-    @Test func `gives a static member its place back without a rebalance`() {
+    @Test func `a restarted static member gets its assignment back without a rebalance`() {
         let play = Play()
         let ticket = play.join("g", instance: "one")
         play.pass(.seconds(10))
@@ -161,8 +163,9 @@ struct ClassicGroupTests {
         #expect(play.successor().shard.classic["g"]?.staticMembers["one"] == back?.memberID)
     }
 
-    /// A coordinator that does not know the id would fence the instance's only process.
-    @Test func `tells a static member that begins anew in a rebalance its id once that is stored`()
+    /// A new coordinator that did not know the member ID would fence the instance's only process.
+    @Test
+    func `a static member that restarts mid-rebalance gets its new ID only after it is committed`()
     {
         let play = Play()
         let tickets = ["one", "two"].map { play.join("g", instance: $0) }
@@ -184,7 +187,7 @@ struct ClassicGroupTests {
         #expect(next.joined(again)?.memberID == id)
     }
 
-    @Test func `is unharmed by an assignor that nobody shares`() {
+    @Test func `a join without a common assignor is rejected and does not disturb the group`() {
         let play = Play()
         let ids = play.stable()
         let other = play.join(protocols: ["mine alone"])
@@ -192,7 +195,7 @@ struct ClassicGroupTests {
         #expect(play.heartbeat("g", ids[0], 1) == ErrorCode.none)
     }
 
-    @Test func `chooses what most members like best among what all speak`() {
+    @Test func `a classic group selects the common protocol that most members prefer`() {
         let play = Play()
         let lists = [["a", "b", "c"], ["b", "c"], ["c", "b"], ["b", "c", "a"]]
         let tickets = lists.map {
@@ -202,7 +205,7 @@ struct ClassicGroupTests {
         #expect(play.joined(tickets[0])?.protocolName == "b")
     }
 
-    @Test func `takes no more members than it may`() {
+    @Test func `a classic group at its maximum size rejects new members`() {
         var settings = GroupSettings()
         settings.sizeMax = 2
         let play = Play(settings)
@@ -211,7 +214,9 @@ struct ClassicGroupTests {
         #expect(third?.error == .groupMaxSizeReached)
     }
 
-    @Test func `is not made where there are too many groups of either kind already`() throws {
+    @Test func `no classic or consumer group is created once the shard's group limit is reached`()
+        throws
+    {
         let play = Play()
         play.shard.groupsMax = 2
         play.shard.image = try Play.image([("t", 1)])
@@ -224,14 +229,14 @@ struct ClassicGroupTests {
         var stranger = Consumer(id: "2")
         play.beat(&stranger, in: "c")
         #expect(stranger.error == .groupMaxSizeReached)
-        // Who is there already is not disturbed.
+        // Existing groups are not affected.
         play.pass(.seconds(3))
         #expect(play.joined(known)?.error == ErrorCode.none)
         play.beat(&consumer)
         #expect(consumer.error == .none)
     }
 
-    @Test func `refuses sessions outside the broker's bounds`() {
+    @Test func `a join with a session timeout outside the broker's bounds is rejected`() {
         let play = Play()
         for session in [Duration.seconds(5), .seconds(1801), .seconds(-1)] {
             let reply = play.joined(play.join { $0.session = session })
@@ -239,7 +244,7 @@ struct ClassicGroupTests {
         }
     }
 
-    @Test func `joins anew when its assignment cannot be stored`() {
+    @Test func `a classic group rebalances again when its assignment cannot be written`() {
         let play = Play()
         let ticket = play.join(takesMemberID: false)
         play.pass(.seconds(10))
@@ -252,7 +257,7 @@ struct ClassicGroupTests {
         #expect(play.joined(play.join("g", id))?.generation == 2)
     }
 
-    @Test func `lets members leave, by id or by instance`() {
+    @Test func `LeaveGroup removes known members and reports unknown member and instance IDs`() {
         let play = Play()
         let ids = play.stable(2)
         let leaving = [
@@ -268,7 +273,8 @@ struct ClassicGroupTests {
         #expect(play.rebalances.last?.cause == .memberLeft(reason: "done"))
     }
 
-    @Test func `goes on at the next coordinator`() {
+    @Test func `a classic group keeps its generation and assignments after a coordinator failover`()
+    {
         let play = Play()
         let ids = play.stable(2)
         let next = play.successor()

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Groups
 
-@Suite("An assignor of consumer groups")
+@Suite("Consumer group assignors")
 struct ConsumerAssignorTests {
     private func topic(_ place: UInt64, _ count: Int32, racks: [Set<Identifier>] = [])
         -> AssignableTopic
@@ -21,7 +21,7 @@ struct ConsumerAssignorTests {
             id: id, instanceID: nil, rack: rack, topics: Set(topics.map(\.id)), current: current)
     }
 
-    @Test func `uniform shares evenly and moves as little as can be`() {
+    @Test func `the uniform assignor balances partitions and moves as few as possible`() {
         let topics = [topic(1, 5), topic(2, 4)]
         let first = ConsumerAssignor.uniform.assign(
             [member("a", topics), member("b", topics)], topics)
@@ -34,7 +34,7 @@ struct ConsumerAssignorTests {
         }
     }
 
-    @Test func `uniform gives each what it subscribes to, as evenly as that allows`() {
+    @Test func `the uniform assignor balances as far as different subscriptions allow`() {
         let (one, two) = (topic(1, 6), topic(2, 2))
         let result = ConsumerAssignor.uniform.assign(
             [member("a", [one, two]), member("b", [one]), member("c", [two])], [one, two])
@@ -43,7 +43,7 @@ struct ConsumerAssignorTests {
         #expect(result.values.map(\.count).sorted() == [2, 3, 3])
     }
 
-    @Test func `uniform prefers replicas of the member's rack`() {
+    @Test func `the uniform assignor prefers partitions with a replica in the member's rack`() {
         let racks: [Set<Identifier>] = [["x"], ["y"], ["x"], ["y"]]
         let one = topic(1, 4, racks: racks)
         let result = ConsumerAssignor.uniform.assign(
@@ -57,7 +57,7 @@ struct ConsumerAssignorTests {
         #expect(other["b"]?.byTopic[one.id] == [0, 1])
     }
 
-    @Test func `uniform follows racks that change, and moves no more than that`() {
+    @Test func `the uniform assignor moves only the partitions whose replica racks changed`() {
         let before = topic(1, 6, racks: [["x"], ["y"], ["x"], ["y"], ["x"], ["y"]])
         func members(_ current: [Identifier: PartitionSet]) -> [AssignableMember] {
             [("a", "x"), ("b", "y")].map {
@@ -66,7 +66,7 @@ struct ConsumerAssignorTests {
         }
         let first = ConsumerAssignor.uniform.assign(members([:]), [before])
         #expect(first["a"]?.byTopic[before.id] == [0, 2, 4])
-        // 0 and 1 have changed places; 5 is where nobody is, and stays with who has it.
+        // Partitions 0 and 1 swap racks. Partition 5 moves to a rack without members and keeps its owner.
         let after = topic(1, 6, racks: [["y"], ["x"], ["x"], ["y"], ["x"], ["z"]])
         let second = ConsumerAssignor.uniform.assign(members(first), [after])
         #expect(second["a"]?.byTopic[after.id] == [1, 2, 4])
@@ -74,8 +74,9 @@ struct ConsumerAssignorTests {
         #expect(ConsumerAssignor.uniform.assign(members(second), [after]) == second)
     }
 
-    @Test func `uniform does not move what is far and would only be far elsewhere`() {
-        // All replicas are in one rack, whose member has its share: the rest stays as it is.
+    @Test func `the uniform assignor does not move a partition if rack locality would not improve`()
+    {
+        // All replicas are in one rack, whose member is at its quota, so nothing moves.
         let one = topic(1, 6, racks: Array(repeating: ["x"], count: 6))
         let racked: [Identifier] = ["x", "y", "z"]
         var current: [Identifier: PartitionSet] = [:]
@@ -89,7 +90,7 @@ struct ConsumerAssignorTests {
     }
 
     @Test(arguments: 0..<20 as Range<UInt64>)
-    func `uniform comes to rest, whatever the racks`(seed: UInt64) {
+    func `the uniform assignor converges to a stable assignment for random racks`(seed: UInt64) {
         var chance = PRNG(seed: seed)
         let names: [Identifier] = ["x", "y", "z"]
         let topics = (1...3).map { place in
@@ -112,7 +113,7 @@ struct ConsumerAssignorTests {
         #expect(assign(second) == second)
     }
 
-    @Test func `range prefers them too, and keeps topics together that are consumed together`() {
+    @Test func `the range assignor prefers local racks but keeps copartitioned topics aligned`() {
         let one = topic(1, 4, racks: [["x"], ["y"], ["x"], ["y"]])
         let alike = topic(2, 4, racks: one.racks)
         let racked = [
@@ -123,13 +124,13 @@ struct ConsumerAssignorTests {
             #expect(near["a"]?.byTopic[each.id] == [1, 3])
             #expect(near["b"]?.byTopic[each.id] == [0, 2])
         }
-        // The replicas of equal numbers are in different racks: the numbers stay together.
+        // The topics have the same partition number in different racks. Alignment wins over locality.
         let unlike = topic(2, 4, racks: [["y"], ["x"], ["y"], ["x"]])
         let far = ConsumerAssignor.range.assign(racked, [one, unlike])
         for each in [one, unlike] { #expect(far["a"]?.byTopic[each.id] == [0, 1]) }
     }
 
-    @Test func `range gives neighbours, and the same numbers of each topic`() {
+    @Test func `the range assignor gives each member the same contiguous range of every topic`() {
         let topics = [topic(1, 5), topic(2, 5)]
         let result = ConsumerAssignor.range.assign(
             [member("a", topics), member("b", topics)], topics)
@@ -140,7 +141,8 @@ struct ConsumerAssignorTests {
     }
 
     @Test(arguments: 0..<20 as Range<UInt64>)
-    func `assigns each partition that anybody takes exactly once`(seed: UInt64) {
+    func `both assignors assign every subscribed partition to exactly one subscriber`(seed: UInt64)
+    {
         var chance = PRNG(seed: seed)
         let topics = (1...4).map { topic(UInt64($0), Int32(1 + chance.below(20))) }
         var before: [Identifier: PartitionSet] = [:]

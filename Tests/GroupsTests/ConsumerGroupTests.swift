@@ -3,7 +3,7 @@ import Testing
 
 @testable import Groups
 
-@Suite("A consumer group")
+@Suite("Consumer group (KIP-848)")
 struct ConsumerGroupTests {
     private func play(_ partitions: Int32 = 6) throws -> Play {
         let play = Play()
@@ -11,7 +11,7 @@ struct ConsumerGroupTests {
         return play
     }
 
-    @Test func `gives its only member everything`() throws {
+    @Test func `the only member of a consumer group is assigned all partitions`() throws {
         let play = try play()
         var one = Consumer(id: "one")
         play.beat(&one)
@@ -22,7 +22,9 @@ struct ConsumerGroupTests {
         #expect(play.rebalances.map(\.cause) == [.memberJoined])
     }
 
-    @Test func `moves only what must move, and never before it was given up`() throws {
+    @Test func `a rebalance moves only the necessary partitions, and only after they are revoked`()
+        throws
+    {
         let play = try play()
         var one = Consumer(id: "one")
         var two = Consumer(id: "two")
@@ -35,7 +37,7 @@ struct ConsumerGroupTests {
         play.beat(&one)
         #expect(one.epoch == 1)
         #expect(one.owned.count == 3)
-        // What it keeps it never lost; the other waits until it has said so.
+        // The first member never loses the partitions that it keeps. The second waits for the revocation.
         #expect(one.owned.subtracting(before).isEmpty)
         play.beat(&two)
         #expect(two.owned.isEmpty)
@@ -48,7 +50,10 @@ struct ConsumerGroupTests {
         #expect(play.rebalances.last?.waitedFor == "two")
     }
 
-    @Test func `fences who is ahead, and forgives who missed one answer`() throws {
+    @Test
+    func `a higher member epoch is fenced, but the previous one passes after a lost response`()
+        throws
+    {
         let play = try play()
         var one = Consumer(id: "one")
         play.beat(&one)
@@ -75,7 +80,7 @@ struct ConsumerGroupTests {
         #expect(late.error == .fencedMemberEpoch)
     }
 
-    @Test func `removes a member that is silent for its session`() throws {
+    @Test func `a consumer group member is removed when its session expires`() throws {
         let play = try play()
         var one = Consumer(id: "one")
         var two = Consumer(id: "two")
@@ -93,14 +98,16 @@ struct ConsumerGroupTests {
         #expect(play.rebalances.last?.cause == .sessionExpired)
     }
 
-    @Test func `removes members whose sessions end at the same time, one after the other`() throws {
+    @Test func `members whose sessions expire simultaneously are removed one after the other`()
+        throws
+    {
         let play = try play()
         var members = ["1", "2", "3"].map { Consumer(id: $0) }
         for _ in 0..<3 { for index in members.indices { play.beat(&members[index]) } }
         #expect(members.map(\.owned.count) == [2, 2, 2])
         play.pass(.seconds(30))
         play.beat(&members[2])
-        // None sees what the other's removal has written before it is appended.
+        // The removals must run in sequence, because each sees the other's records only once they are appended.
         play.pass(.seconds(20))
         play.beat(&members[2])
         play.beat(&members[2])
@@ -108,14 +115,16 @@ struct ConsumerGroupTests {
         #expect(play.shard.describeConsumer("g")?.state == "Stable")
     }
 
-    @Test func `removes a member that does not give up in its time`() throws {
+    @Test func `a member that does not revoke partitions within its rebalance timeout is removed`()
+        throws
+    {
         let play = try play()
         var one = Consumer(id: "one")
         var two = Consumer(id: "two")
         play.beat(&one)
         play.beat(&two)
         for _ in 0..<4 {
-            // It lives, but never says that it has given anything up.
+            // The member keeps sending heartbeats but never confirms the revocation.
             play.beat(&one) { $0.owned = nil }
             play.beat(&two)
             play.pass(.seconds(20))
@@ -126,7 +135,9 @@ struct ConsumerGroupTests {
         #expect(play.rebalances.last?.hasTimedOut == true)
     }
 
-    @Test func `keeps the place of a static member that is away`() throws {
+    @Test func `a static consumer that leaves temporarily gets its partitions back on rejoin`()
+        throws
+    {
         let play = try play()
         var one = Consumer(id: "one", instance: "i")
         var two = Consumer(id: "two")
@@ -149,7 +160,9 @@ struct ConsumerGroupTests {
         #expect(play.shard.describeConsumer("g")?.epoch == 2)
     }
 
-    @Test func `gives the partitions of a member that leaves to the others`() throws {
+    @Test func `the partitions of a member that leaves are reassigned to the remaining members`()
+        throws
+    {
         let play = try play()
         var one = Consumer(id: "one")
         var two = Consumer(id: "two")
@@ -162,7 +175,7 @@ struct ConsumerGroupTests {
         #expect(play.shard.describeConsumer("g")?.state == "Empty")
     }
 
-    @Test func `takes up partitions that are added`() throws {
+    @Test func `partitions added to a subscribed topic are assigned`() throws {
         let play = try play()
         var one = Consumer(id: "one")
         play.beat(&one)
@@ -175,7 +188,7 @@ struct ConsumerGroupTests {
         #expect(one.epoch == 2)
     }
 
-    @Test func `follows a change of subscription`() throws {
+    @Test func `a subscription change updates the member's assignment`() throws {
         let play = try play()
         var one = Consumer(id: "one")
         play.beat(&one)
@@ -185,8 +198,10 @@ struct ConsumerGroupTests {
         #expect(play.shard.describeConsumer("g")?.members[0].topics == ["u"])
     }
 
-    /// The next target may be long in coming (KIP-1263).
-    @Test func `takes topics back from who leaves them at once, whatever the target says`() throws {
+    /// The assignment interval can delay the next target assignment (KIP-1263).
+    @Test func `partitions of an unsubscribed topic are revoked before the next target assignment`()
+        throws
+    {
         let play = Play(GroupSettings(), image: try Play.image([("t", 6), ("u", 2), ("v", 1)]))
         var one = Consumer(id: "one")
         play.beat(&one, topics: ["t", "u", "v"])
@@ -194,13 +209,13 @@ struct ConsumerGroupTests {
         let everything = one.owned
         play.beat(&one, topics: ["u", "v"])
         #expect((one.owned.count, one.epoch) == (3, 1))
-        // Before it has said that it gave that up it leaves another.
+        // The member unsubscribes from a second topic before it confirms the first revocation.
         play.beat(&one, topics: ["v"]) { $0.owned = everything }
         #expect((one.owned.count, one.epoch) == (1, 1))
         #expect(play.successor().shard.describeConsumer("g")?.members[0].assigned.count == 1)
         play.beat(&one)
         #expect((one.owned.count, one.epoch) == (1, 1))
-        // It wants one back that its target still has for it.
+        // The member subscribes again to a topic that is still in its target assignment.
         play.beat(&one, topics: ["u", "v"])
         #expect((one.owned.count, one.epoch) == (1, 1))
         #expect(play.shard.describeConsumer("g")?.targetEpoch == 1)
@@ -210,7 +225,7 @@ struct ConsumerGroupTests {
         #expect(play.shard.describeConsumer("g")?.state == "Stable")
     }
 
-    @Test func `shares topics with who comes to them by a pattern`() throws {
+    @Test func `a topic is shared between members that subscribe by name and by regex`() throws {
         let play = try play()
         var (one, two) = (Consumer(id: "one"), Consumer(id: "two"))
         play.beat(&one)
@@ -228,7 +243,9 @@ struct ConsumerGroupTests {
         #expect([one, two].map(\.owned.count) == [3, 3])
     }
 
-    @Test func `has its patterns matched anew when access rules change, and now and then`() throws {
+    @Test func `regex subscriptions are resolved again after an ACL change and periodically`()
+        throws
+    {
         let play = try play()
         var one = Consumer(id: "one")
         play.beat(&one)
@@ -254,7 +271,7 @@ struct ConsumerGroupTests {
         #expect(play.resolutions == ["g", "g", "g"])
     }
 
-    @Test func `follows a pattern, and the topics that come to match it`() throws {
+    @Test func `a regex subscription picks up new topics that match it`() throws {
         let play = try play()
         var one = Consumer(id: "one")
         play.beat(&one) {
@@ -286,7 +303,7 @@ struct ConsumerGroupTests {
         found(["t", "tt"])
         play.beat(&one)
         #expect(one.owned.count == 9)
-        // The next coordinator looks again: topics may have come meanwhile.
+        // A new coordinator resolves the pattern again, because topics may have been created meanwhile.
         let next = play.successor()
         #expect(next.resolutions == ["g"])
         #expect(next.shard.describeConsumer("g")?.members[0].pattern == "t.*")
@@ -298,7 +315,7 @@ struct ConsumerGroupTests {
         #expect(!play.shard.knows("t.*", in: "g"))
     }
 
-    @Test func `takes no more members than it may`() throws {
+    @Test func `a consumer group at its maximum size rejects new members`() throws {
         var settings = GroupSettings.prompt
         settings.consumer.sizeMax = 2
         let play = Play(settings, image: try Play.image([("t", 6)]))
@@ -309,7 +326,8 @@ struct ConsumerGroupTests {
         #expect(members.map(\.owned.count) == [3, 3, 0])
     }
 
-    @Test func `is unharmed by a member that subscribes to what is not there`() throws {
+    @Test func `a member that subscribes to a nonexistent topic does not disturb the group`() throws
+    {
         let play = try play()
         var (one, two) = (Consumer(id: "one"), Consumer(id: "two"))
         play.beat(&one)
@@ -319,7 +337,7 @@ struct ConsumerGroupTests {
         #expect(play.shard.describeConsumer("g")?.state == "Stable")
     }
 
-    @Test func `refuses what it cannot understand`() throws {
+    @Test func `a consumer group heartbeat with invalid fields is rejected`() throws {
         let play = try play()
         var one = Consumer(id: "one")
         play.beat(&one) { $0.assignor = "mine" }
@@ -335,7 +353,7 @@ struct ConsumerGroupTests {
         #expect(!play.shard.exists("g"))
     }
 
-    @Test func `commits by epoch`() throws {
+    @Test func `a consumer group validates the member ID and epoch of an offset commit`() throws {
         let play = try play()
         var one = Consumer(id: "one")
         play.beat(&one)
@@ -345,14 +363,16 @@ struct ConsumerGroupTests {
         #expect(play.commit("g", MemberClaim("two", generation: 1)) == .error(.unknownMemberId))
     }
 
-    /// The member may not have heard of its next epoch when it commits (KIP-1251).
-    @Test func `commits by an older epoch what it has had since`() throws {
+    /// The member may commit before it has received the response with its new epoch (KIP-1251).
+    @Test func `a commit with an older epoch is accepted for partitions owned since that epoch`()
+        throws
+    {
         let play = try play()
         var (one, two) = (Consumer(id: "one"), Consumer(id: "two"))
         play.beat(&one)
         let all = one.owned.keys
         play.beat(&two)
-        // Told to give up three, and then that it has gone on.
+        // The member revokes three partitions and then advances to the next epoch.
         for _ in 0..<2 { play.beat(&one) }
         #expect((one.owned.count, one.epoch) == (3, 2))
         play.beat(&two)
@@ -365,7 +385,7 @@ struct ConsumerGroupTests {
         #expect(codes("one", play) == expected)
         #expect(codes("one", play.successor()) == expected)
         #expect(codes("two", play) == all.map { _ in .error(.staleMemberEpoch) })
-        // What has come back since is refused as well.
+        // Partitions that the member lost and regained since that epoch are also rejected.
         two.epoch = ConsumerMember.leaveEpoch
         play.beat(&two)
         play.beat(&one)
@@ -373,7 +393,7 @@ struct ConsumerGroupTests {
         #expect(codes("one", play) == expected)
     }
 
-    @Test func `goes on at the next coordinator`() throws {
+    @Test func `a consumer group continues its rebalance after a coordinator failover`() throws {
         let play = try play()
         var one = Consumer(id: "one")
         var two = Consumer(id: "two")
@@ -391,9 +411,11 @@ struct ConsumerGroupTests {
     }
 
     @Test(arguments: 0..<30 as Range<UInt64>)
-    func `never has two owners of a partition, whatever happens`(seed: UInt64) throws {
+    func `a partition never has two owners under random joins, leaves and failovers`(seed: UInt64)
+        throws
+    {
         var chance = PRNG(seed: seed)
-        // Of half of them targets follow changes at a distance.
+        // Odd seeds use the default assignment interval, so targets lag behind changes.
         var play = Play(
             seed % 2 == 0 ? .prompt : GroupSettings(), image: try Play.image([("t", 13), ("u", 2)]))
         var consumers: [Consumer] = []
@@ -428,7 +450,7 @@ struct ConsumerGroupTests {
         #expect(play.shard.describeConsumer("g")?.state != "Reconciling")
     }
 
-    /// By an older epoch only who has a partition may commit it.
+    /// Checks that a commit with an older epoch is accepted only from the partition's owner.
     private func expectOwnerCommits(_ member: Consumer, _ play: Play, _ chance: inout PRNG) {
         let key = PartitionKey(
             TopicID(UUID(high: 9, low: 1)), Int32(truncatingIfNeeded: chance.below(13)))

@@ -4,19 +4,19 @@ import Model
 @testable import Groups
 @testable import Metadata
 
-/// A consumer of the new protocol, which does what it is told: it gives up and takes over at once.
+/// A simulated KIP-848 consumer that applies every assignment change immediately.
 struct Consumer {
     let id: Identifier
     var instance: Identifier?
     var epoch: Int32 = 0
     var owned = PartitionSet()
     var error = ErrorCode.none
-    /// When it is to be heard of again.
+    /// The heartbeat interval from the last response.
     var interval = Duration.zero
 }
 
 extension Play {
-    /// Topics with their numbers of partitions; the id of topic `t` is that of its place.
+    /// Builds a metadata image with the given topics. Each topic's ID is derived from its position in the list.
     static func image(_ topics: [(name: Identifier, partitions: Int32)]) throws -> MetadataImage {
         var image = MetadataImage()
         for (place, topic) in topics.enumerated() {
@@ -40,7 +40,7 @@ extension Play {
         return image
     }
 
-    /// A group sets something for itself.
+    /// Sets a group-level configuration override in the image.
     static func set(
         _ name: String, _ value: String, of group: Identifier = "g", in image: inout MetadataImage
     ) throws {
@@ -52,7 +52,7 @@ extension Play {
         try image.apply(.config(record))
     }
 
-    /// One heartbeat; the first says everything.
+    /// Sends one heartbeat and applies the response. A joining heartbeat carries all fields.
     func beat(
         _ consumer: inout Consumer, in group: Identifier = "g", topics: [Identifier]? = nil,
         change: (inout ConsumerHeartbeat) -> Void = { _ in }

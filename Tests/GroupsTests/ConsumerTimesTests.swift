@@ -4,7 +4,7 @@ import Testing
 @testable import Groups
 @testable import Metadata
 
-@Suite("The times of a consumer group")
+@Suite("Consumer group timing")
 struct ConsumerTimesTests {
     private func play(
         _ settings: GroupSettings = GroupSettings(), own: [(String, String)] = []
@@ -14,14 +14,14 @@ struct ConsumerTimesTests {
         return Play(settings, image: image)
     }
 
-    // MARK: Between two targets (KIP-1263)
+    // MARK: Assignment interval (KIP-1263)
 
-    @Test func `let changes gather until the next target, and tell members when to come for it`()
+    @Test func `joins within the assignment interval share one target and get short heartbeats`()
         throws
     {
         let play = try play()
         var (one, two, three) = (Consumer(id: "1"), Consumer(id: "2"), Consumer(id: "3"))
-        // The first has nobody to wait for.
+        // The first member is assigned immediately.
         play.beat(&one)
         #expect(one.owned.count == 6)
         play.pass(.milliseconds(400))
@@ -32,7 +32,7 @@ struct ConsumerTimesTests {
         play.beat(&three)
         play.beat(&one)
         #expect(one.owned.count == 6)
-        // One target for both of them, as soon as the last one is a second old.
+        // One target covers both new members, once the previous target is a second old.
         play.pass(.milliseconds(599))
         #expect(play.shard.describeConsumer("g")?.targetEpoch == 1)
         play.pass(.milliseconds(1))
@@ -46,14 +46,14 @@ struct ConsumerTimesTests {
         #expect(two.interval == .seconds(5))
     }
 
-    @Test func `have who waits for the partitions of another come back soon`() throws {
+    @Test func `a member that waits for a revocation gets a shortened heartbeat interval`() throws {
         let play = try play(own: [("consumer.assignment.interval.ms", "0")])
         var (one, two) = (Consumer(id: "1"), Consumer(id: "2"))
         play.beat(&one)
         play.beat(&two)
         #expect(two.owned.isEmpty)
         #expect(two.interval == GroupShard.releaseWait)
-        // The one that has them comes when it was told to, and again when it has given them up.
+        // The owner keeps the normal interval. It heartbeats once to learn of the revocation and once to confirm it.
         #expect(one.interval == .seconds(5))
         play.beat(&one)
         play.beat(&two)
@@ -64,7 +64,7 @@ struct ConsumerTimesTests {
         #expect([one, two].map(\.interval) == [.seconds(5), .seconds(5)])
     }
 
-    @Test func `make no target that nobody is there for`() throws {
+    @Test func `the first member of a group that became empty is assigned immediately`() throws {
         let play = try play()
         var (one, two) = (Consumer(id: "1"), Consumer(id: "2"))
         play.beat(&one)
@@ -75,13 +75,13 @@ struct ConsumerTimesTests {
         }
         play.pass(.seconds(2))
         #expect(play.shard.describeConsumer("g")?.state == "Empty")
-        // Whoever comes then is the first, at once.
+        // The next member to join is the first again and skips the assignment interval.
         var three = Consumer(id: "3")
         play.beat(&three)
         #expect(three.owned.count == 6)
     }
 
-    @Test func `hold for the next coordinator too`() throws {
+    @Test func `the assignment interval still applies after a coordinator failover`() throws {
         let play = try play()
         var (one, two) = (Consumer(id: "1"), Consumer(id: "2"))
         play.beat(&one)
@@ -92,7 +92,7 @@ struct ConsumerTimesTests {
         #expect(next.shard.describeConsumer("g")?.targetEpoch == 2)
     }
 
-    @Test func `make up for a target that could not be written`() throws {
+    @Test func `the next heartbeat retries a target assignment whose write failed`() throws {
         let play = try play()
         var (one, two) = (Consumer(id: "1"), Consumer(id: "2"))
         play.beat(&one)
@@ -104,7 +104,7 @@ struct ConsumerTimesTests {
         #expect(play.shard.describeConsumer("g")?.targetEpoch == 2)
     }
 
-    @Test func `do not wait for a clock that was put back`() throws {
+    @Test func `the assignment interval is skipped when the wall clock moves backwards`() throws {
         let play = try play()
         var (one, two) = (Consumer(id: "1"), Consumer(id: "2"))
         play.beat(&one)
@@ -113,9 +113,9 @@ struct ConsumerTimesTests {
         #expect(play.shard.describeConsumer("g")?.targetEpoch == 2)
     }
 
-    // MARK: Of one group (KIP-848)
+    // MARK: Per-group overrides (KIP-848)
 
-    @Test func `are its own where it sets them`() throws {
+    @Test func `a consumer group's timing overrides replace the broker defaults`() throws {
         var settings = GroupSettings()
         settings.consumer.sessionBounds = .seconds(30)...(.seconds(60))
         settings.consumer.heartbeatBounds = .seconds(1)...(.seconds(15))
@@ -137,7 +137,9 @@ struct ConsumerTimesTests {
         #expect(play.shard.describeConsumer("g")?.members.count == 0)
     }
 
-    @Test func `stay within the broker's bounds, which may have changed since`() throws {
+    @Test func `a consumer group's timing overrides are clamped to the broker's current bounds`()
+        throws
+    {
         var settings = GroupSettings()
         settings.consumer.sessionBounds = .seconds(30)...(.seconds(60))
         settings.consumer.heartbeatBounds = .seconds(1)...(.seconds(15))

@@ -7,14 +7,13 @@ import Testing
 
 @testable import Groups
 
-/// A consumer of the classic protocol in whatever group it meets: it does what it is told, giving up everything
-/// before it joins again.
+/// A simulated classic protocol consumer with eager rebalancing: it revokes all partitions before it rejoins.
 private struct ClassicConsumer {
     var id: Identifier = ""
     var generation: Int32 = -1
     var instance: Identifier?
     var error = ErrorCode.none
-    /// Topic and partitions, as its assignment says.
+    /// The assigned partitions by topic name.
     var owned: [Identifier: [Int32]] = [:]
     var count: Int { owned.values.reduce(0) { $0 + $1.count } }
 }
@@ -53,7 +52,7 @@ extension Play {
         }
     }
 
-    /// A heartbeat; a member that is told to joins again.
+    /// Sends a heartbeat, and rejoins if the response is REBALANCE_IN_PROGRESS.
     fileprivate func beat(_ one: inout ClassicConsumer) {
         guard let error = heartbeat("g", one.id, one.generation, instance: one.instance) else {
             return
@@ -65,7 +64,7 @@ extension Play {
     }
 }
 
-@Suite("A group of both protocols")
+@Suite("Mixed classic and consumer protocol group")
 struct MixedGroupTests {
     private func play() throws -> Play {
         let play = Play()
@@ -73,7 +72,7 @@ struct MixedGroupTests {
         return play
     }
 
-    /// A classic group with that many members, each with its share of topic `t`, as a leader gave it.
+    /// Creates a stable classic group of `count` members whose leader has divided topic `t` among them.
     private func classicGroup(_ play: Play, _ count: Int) -> [ClassicConsumer] {
         let tickets = (0..<count).map { _ in play.join("g", takesMemberID: false) }
         play.pass(.seconds(10))
@@ -106,7 +105,7 @@ struct MixedGroupTests {
         return writer.finish()
     }
 
-    @Test func `is made when a consumer joins a classic group, whose members keep what they have`()
+    @Test func `a classic group keeps its assignments when a KIP-848 consumer upgrades it`()
         throws
     {
         let play = try play()
@@ -132,7 +131,7 @@ struct MixedGroupTests {
         #expect(play.rebalances.last?.cause == .protocolChanged)
     }
 
-    @Test func `becomes a classic group when the last consumer leaves, and its members meet`()
+    @Test func `a group downgrades and rebalances when its last KIP-848 consumer leaves`()
         throws
     {
         let play = try play()
@@ -152,11 +151,13 @@ struct MixedGroupTests {
         #expect(play.joined(tickets[0])?.generation == old[0].generation + 1)
         #expect(tickets.compactMap { play.joined($0)?.members.count }.max() == 2)
         #expect(play.shard.listing.map(\.type) == ["classic"])
-        // The offsets stay whatever the protocol.
+        // Committed offsets are kept across protocol changes.
         _ = play.successor()
     }
 
-    @Test func `takes classic members that come later, by the steps of KIP-394`() throws {
+    @Test func `a classic member can join a consumer group after MEMBER_ID_REQUIRED (KIP-394)`()
+        throws
+    {
         let play = try play()
         var new = Consumer(id: "new")
         play.beat(&new)
@@ -191,7 +192,8 @@ struct MixedGroupTests {
         #expect(new.owned.count == 6)
     }
 
-    @Test func `has consumers removed by an admin client, by member or instance`() throws {
+    @Test func `an admin LeaveGroup removes KIP-848 consumers by member ID or instance ID`() throws
+    {
         let play = try play()
         var members = [Consumer(id: "1"), Consumer(id: "2", instance: "i"), Consumer(id: "3")]
         for index in members.indices { play.beat(&members[index]) }
@@ -208,25 +210,27 @@ struct MixedGroupTests {
         for index in members.indices { play.beat(&members[index]) }
         #expect(members.map(\.error) == [.unknownMemberId, .unknownMemberId, .none])
         #expect(members[2].owned.count == 6)
-        // Heartbeats of the classic protocol are for those who speak it.
+        // Only classic members may send classic heartbeats.
         #expect(play.heartbeat("g", "3", members[2].epoch) == .unknownMemberId)
     }
 
-    @Test func `takes a static member that comes back with the other protocol`() throws {
+    @Test func `a classic static member can be replaced by a KIP-848 one with its instance ID`()
+        throws
+    {
         let play = try play()
         let tickets = ["a", "b"].map { play.join("g", instance: $0) }
         play.pass(.seconds(10))
         var old = zip(["a", "b"], tickets.compactMap { play.joined($0) }).map {
             ClassicConsumer(id: $1.memberID, generation: $1.generation, instance: $0)
         }
-        // Their leader gives everything to one of them.
+        // The leader assigns all partitions to one member.
         var request = SyncRequest("g")
         request.member = MemberClaim(old[0].id, generation: 1)
         request.assignments = [(old[0].id, Self.assignment(["t": [0, 1, 2, 3, 4, 5]]))]
         let asked = request
         play.ask { $0.sync(asked, $1, now: $2, time: $3) }
         play.sync(&old[0])
-        // It went without a word, as static members of the classic protocol do.
+        // Instance `b` restarts without LeaveGroup, as static members of the classic protocol do.
         var new = Consumer(id: "new", instance: "b")
         for _ in 0..<3 {
             play.beat(&new)
@@ -235,13 +239,13 @@ struct MixedGroupTests {
         }
         #expect([new.owned.count, old[0].count] == [3, 3])
         #expect(play.shard.describeConsumer("g")?.members.count == 2)
-        // Now that it speaks the consumer protocol it would say that it goes.
+        // The instance now uses the consumer protocol, so it must leave before it can be replaced.
         var another = Consumer(id: "another", instance: "b")
         play.beat(&another)
         #expect(another.error == .unreleasedInstanceId)
     }
 
-    @Test func `is not announced to classic members when the consumer is refused`() throws {
+    @Test func `a rejected upgrade does not disturb the classic group's waiting members`() throws {
         let play = try play()
         let old = classicGroup(play, 2)
         let waiting = play.join("g", old[0].id)
@@ -254,7 +258,9 @@ struct MixedGroupTests {
         #expect([waiting, other].compactMap { play.joined($0)?.error } == [.none, .none])
     }
 
-    @Test func `tells each member in its own words that it says another epoch`() throws {
+    @Test func `an offset fetch with a wrong epoch gets the error of the member's own protocol`()
+        throws
+    {
         let play = try play()
         var (new, late) = (Consumer(id: "new"), ClassicConsumer())
         play.beat(&new)
@@ -265,13 +271,15 @@ struct MixedGroupTests {
         #expect(codes == [.staleMemberEpoch, .illegalGeneration])
     }
 
-    @Test func `removes a classic member that does not come back when it is told to`() throws {
+    @Test func `a classic member of a consumer group is removed if it does not rejoin in time`()
+        throws
+    {
         let play = try play()
         var old = classicGroup(play, 1)
         var new = Consumer(id: "new")
         play.beat(&new)
         for _ in 0..<14 {
-            // It lives, but never joins again.
+            // The member keeps sending heartbeats but never rejoins.
             _ = play.heartbeat("g", old[0].id, old[0].generation)
             play.beat(&new)
             play.pass(.seconds(5))
@@ -282,7 +290,8 @@ struct MixedGroupTests {
         #expect(old[0].error == .unknownMemberId)
     }
 
-    @Test func `keeps the place of a classic static member that begins anew`() throws {
+    @Test func `a restarted classic static member keeps its assignment in a consumer group`() throws
+    {
         let play = try play()
         var new = Consumer(id: "new")
         play.beat(&new)
@@ -302,7 +311,7 @@ struct MixedGroupTests {
         #expect(fixed.error == .fencedInstanceId)
     }
 
-    @Test func `is not made where the policy forbids it, or of what a leader alone understands`()
+    @Test func `an upgrade is rejected if the policy forbids it or an assignment has user data`()
         throws
     {
         let play = try play()
@@ -326,7 +335,7 @@ struct MixedGroupTests {
         #expect(own.shard.describeClassic("g")?.state == "Stable")
     }
 
-    @Test func `survives a failover in the middle of its change`() throws {
+    @Test func `a protocol migration survives coordinator failovers`() throws {
         let play = try play()
         var old = classicGroup(play, 2)
         var new = Consumer(id: "new")
@@ -338,13 +347,13 @@ struct MixedGroupTests {
         }
         #expect(new.owned.count == 2)
         next.beat(&new) { $0.epoch = -1 }
-        // The next coordinator finds a record that says that the members must meet.
+        // The new coordinator loads a record without a leader, so it starts a rebalance.
         let last = next.successor()
         #expect(last.shard.describeClassic("g")?.state == "PreparingRebalance")
         #expect(last.shard.describeConsumer("g") == nil)
     }
 
-    @Test func `changes its protocol without a trace when nobody is in it`() throws {
+    @Test func `an empty group changes its protocol and keeps its offsets`() throws {
         let play = try play()
         _ = play.commit()
         var new = Consumer(id: "new")

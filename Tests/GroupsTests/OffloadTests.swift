@@ -4,9 +4,9 @@ import Testing
 @testable import Groups
 @testable import Metadata
 
-@Suite("The target of a large consumer group, made away from the loop (KIP-1263)")
+@Suite("Offloaded target assignment of consumer groups (KIP-1263)")
 struct OffloadTests {
-    /// Every group counts as large.
+    /// Creates a fixture in which, by default, every group is large enough to be offloaded.
     private func play(
         interval: Duration = .zero, offloadMin: Int = 0, own: String? = nil
     ) throws -> Play {
@@ -23,7 +23,7 @@ struct OffloadTests {
         play.shard.describeConsumer("g").map { [$0.epoch, $0.targetEpoch] }
     }
 
-    /// The work of all that is wanted is done, until nothing more is.
+    /// Runs heartbeats and target computations for enough rounds that the group converges.
     private func settle(_ play: Play, _ members: inout [Consumer]) {
         for _ in 0..<6 {
             for index in members.indices { play.beat(&members[index]) }
@@ -32,7 +32,7 @@ struct OffloadTests {
         }
     }
 
-    @Test func `is asked for, begun when the change is written, and taken when it comes back`()
+    @Test func `an offloaded assignment starts after the write and is applied on completion`()
         throws
     {
         let play = try play()
@@ -51,7 +51,7 @@ struct OffloadTests {
         #expect(state(play) == "Stable")
     }
 
-    @Test func `is made one at a time for a group`() throws {
+    @Test func `a group has at most one offloaded assignment in flight`() throws {
         let play = try play()
         var members = [Consumer(id: "1"), Consumer(id: "2")]
         play.beat(&members[0])
@@ -60,7 +60,7 @@ struct OffloadTests {
         play.beat(&members[1])
         #expect(play.beginTargets() == 0)
         play.endTargets()
-        // The second came while the first target was made: its own follows.
+        // The second member joined during the first computation, so another one follows.
         #expect(epochs(play) == [2, 1])
         #expect(play.beginTargets() == 1)
         play.endTargets()
@@ -69,7 +69,8 @@ struct OffloadTests {
         #expect(members.map(\.owned.count) == [3, 3])
     }
 
-    @Test func `leaves out who has left meanwhile, and the next one shares what was theirs`() throws
+    @Test func `partitions of a member that left mid-computation go to others in the next target`()
+        throws
     {
         let play = try play()
         var members = [Consumer(id: "1"), Consumer(id: "2"), Consumer(id: "3")]
@@ -93,7 +94,9 @@ struct OffloadTests {
         #expect(state(play) == "Stable")
     }
 
-    @Test func `gives nobody what it has left meanwhile`() throws {
+    @Test func `a member that unsubscribes mid-computation gets no partitions of that topic`()
+        throws
+    {
         let play = try play()
         play.shard.image = try Play.image([("t", 6), ("u", 2)])
         var members = [Consumer(id: "1")]
@@ -116,7 +119,9 @@ struct OffloadTests {
         #expect(members.map(\.owned.count) == [6, 2])
     }
 
-    @Test func `gives a static member its share under the id with which it came back`() throws {
+    @Test func `a static member that rejoins mid-computation gets its target under its new ID`()
+        throws
+    {
         let play = try play()
         var members = [Consumer(id: "1", instance: "i"), Consumer(id: "2")]
         settle(play, &members)
@@ -136,7 +141,9 @@ struct OffloadTests {
         #expect(all.map(\.owned.count) == [2, 2, 2])
     }
 
-    @Test func `is dropped when its group has ended, whatever has its name now`() throws {
+    @Test func `an offloaded assignment is discarded if its group was deleted and recreated`()
+        throws
+    {
         let play = try play()
         var one = Consumer(id: "1")
         play.beat(&one)
@@ -155,7 +162,7 @@ struct OffloadTests {
         #expect(epochs(play) == [1, 1])
     }
 
-    @Test func `is dropped when a newer one was made on the loop`() throws {
+    @Test func `an offloaded assignment is discarded if a newer one was computed inline`() throws {
         let play = try play()
         var members = [Consumer(id: "1"), Consumer(id: "2")]
         play.beat(&members[0])
@@ -170,7 +177,9 @@ struct OffloadTests {
         #expect(members.map(\.owned.count) == [3, 3])
     }
 
-    @Test func `is made anew at once when nobody is left of those it was for`() throws {
+    @Test func `an offloaded assignment is recomputed immediately if all its members have left`()
+        throws
+    {
         let play = try play(interval: .seconds(1))
         var one = Consumer(id: "1")
         play.beat(&one)
@@ -186,7 +195,8 @@ struct OffloadTests {
         #expect(play.shard.describeConsumer("g")?.members.map(\.target.count) == [6])
     }
 
-    @Test func `is asked for again after it found no room, or could not be written`() throws {
+    @Test func `an offloaded assignment is retried after it is refused or its write fails`() throws
+    {
         let play = try play()
         var one = Consumer(id: "1")
         play.beat(&one)
@@ -209,7 +219,7 @@ struct OffloadTests {
         #expect(epochs(play) == [1, 1])
     }
 
-    @Test func `is begun by the next coordinator, which knows nothing of the work`() throws {
+    @Test func `a new coordinator restarts an assignment that was in flight at failover`() throws {
         let play = try play()
         var one = Consumer(id: "1")
         play.beat(&one)
@@ -220,7 +230,9 @@ struct OffloadTests {
         #expect(next.shard.describeConsumer("g")?.members.map(\.target.count) == [6])
     }
 
-    @Test func `is written in several batches where many members have a part in it`() throws {
+    @Test func `an offloaded assignment for very many members is written in several batches`()
+        throws
+    {
         let count = GroupShard.batchMax + 1
         var log: [Play.Stored] = [.record(ConsumerRecords.group("g", epoch: 1, hash: 0), in: nil)]
         for number in 0..<count {
@@ -244,7 +256,7 @@ struct OffloadTests {
         #expect(described.members.allSatisfy { $0.target.count == 1 })
     }
 
-    @Test func `is not made again and again where nobody is left`() throws {
+    @Test func `the assignment of an empty group is not offloaded`() throws {
         let play = try play()
         var one = Consumer(id: "1")
         play.beat(&one)
@@ -255,7 +267,7 @@ struct OffloadTests {
         #expect(epochs(play) == [2, 2])
     }
 
-    @Test func `waits for the time between two targets`() throws {
+    @Test func `an offloaded assignment waits for the assignment interval`() throws {
         let play = try play(interval: .seconds(1))
         var members = [Consumer(id: "1"), Consumer(id: "2")]
         play.beat(&members[0])
@@ -267,9 +279,9 @@ struct OffloadTests {
         #expect(play.beginTargets() == 1)
     }
 
-    /// Two members times six partitions are twelve.
+    /// The group's size is 12 (two members times six partitions), just below the threshold of 13.
     @Test(arguments: [(13, nil), (0, "false")])
-    func `is made at once where the group is small or does not want it`(
+    func `the assignment is computed inline if the group is small or disables offloading`(
         _ offloadMin: Int, _ own: String?
     ) throws {
         let play = try play(offloadMin: offloadMin, own: own)
@@ -279,7 +291,7 @@ struct OffloadTests {
         #expect(epochs(play) == [2, 2])
     }
 
-    @Test func `is made elsewhere where the group wants it and the broker does not`() throws {
+    @Test func `a group can enable assignment offloading when the broker disables it`() throws {
         let play = try play(own: "true")
         play.shard.settings.consumer.offloads = false
         var one = Consumer(id: "1")

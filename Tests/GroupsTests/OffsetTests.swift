@@ -9,7 +9,7 @@ struct OffsetTests {
         play.shard.offset(of: group, "t", nil, 0)?.offset.rawValue
     }
 
-    @Test func `are told once they are committed, and found by the next coordinator`() {
+    @Test func `a committed offset can be fetched and survives a coordinator failover`() {
         let play = Play()
         #expect(play.commit() == .offsets([.none]))
         #expect(offset(play) == 5)
@@ -18,14 +18,15 @@ struct OffsetTests {
         #expect(offset(play, "other") == nil)
     }
 
-    @Test func `are not kept when the log does not take them`() {
+    @Test func `an offset is not stored when the log append fails`() {
         let play = Play()
         play.failure = .coordinatorNotAvailable
         #expect(play.commit() == .error(.coordinatorNotAvailable))
         #expect(offset(play) == nil)
     }
 
-    @Test func `come from members of the present generation only`() {
+    @Test
+    func `a classic group accepts offset commits only from members of the current generation`() {
         let play = Play()
         let ids = play.stable()
         #expect(play.commit("g", MemberClaim(ids[0], generation: 1)) == .offsets([.none]))
@@ -35,7 +36,7 @@ struct OffsetTests {
         #expect(play.commit("new", MemberClaim("m", generation: 3)) == .error(.groupIdNotFound))
     }
 
-    @Test func `are taken for the group of no name, and deleted with it, as from old consumers`() {
+    @Test func `offsets can be committed to the empty group ID and are deleted with that group`() {
         let play = Play()
         #expect(play.commit("") == .offsets([.none]))
         #expect(offset(play, "") == 5)
@@ -50,7 +51,7 @@ struct OffsetTests {
         #expect(play.replies[again] == .error(.groupIdNotFound))
     }
 
-    @Test func `are kept for as long as an old client says, be it for ever`() {
+    @Test func `an offset commit's own retention time is honoured, even if it is Int64.max`() {
         let play = Play()
         #expect(play.commit("g", retention: .milliseconds(Int64.max)) == .offsets([.none]))
         #expect(play.commit("h", retention: .hours(1)) == .offsets([.none]))
@@ -59,12 +60,12 @@ struct OffsetTests {
         #expect(offset(play, "h") == nil)
     }
 
-    @Test func `are told as none to whoever says that it is in a group that is not there`() {
+    @Test func `an offset fetch with a member ID is not rejected when the group does not exist`() {
         let play = Play()
         #expect(play.shard.fault(ofFetch: MemberClaim("m", generation: 5), in: "g") == nil)
     }
 
-    @Test func `are refused while the group shares its partitions out`() {
+    @Test func `an offset commit is rejected while a classic group waits for its assignment`() {
         let play = Play()
         let ticket = play.join(takesMemberID: false)
         play.pass(.seconds(10))
@@ -72,19 +73,19 @@ struct OffsetTests {
         #expect(play.commit("g", MemberClaim(id, generation: 1)) == .error(.rebalanceInProgress))
     }
 
-    @Test func `carry no more text than offset.metadata.max.bytes`() {
+    @Test func `offset metadata longer than offset.metadata.max.bytes is rejected`() {
         let play = Play()
         let long = String(repeating: "x", count: 4097)
         #expect(play.commit(metadata: long) == .offsets([.offsetMetadataTooLarge]))
         #expect(offset(play) == nil)
         #expect(play.commit(metadata: String(long.dropLast())) == .offsets([.none]))
-        // Kafka counts as Java does.
+        // Kafka measures the length in UTF-16 code units, as Java strings do.
         let wide = String(repeating: "€", count: 4096)
         #expect(play.commit(metadata: wide) == .offsets([.none]))
         #expect(play.commit(metadata: wide + "€") == .offsets([.offsetMetadataTooLarge]))
     }
 
-    @Test func `end with their group`() {
+    @Test func `a group with offsets can be deleted only once it is empty`() {
         let play = Play()
         let ids = play.stable()
         _ = play.commit("g", MemberClaim(ids[0], generation: 1))
@@ -99,7 +100,7 @@ struct OffsetTests {
         #expect(play.replies[again] == .error(.groupIdNotFound))
     }
 
-    @Test func `end with an empty group though somebody was given a member id`() {
+    @Test func `an empty group can be deleted while it has a pending member`() {
         let play = Play()
         _ = play.commit()
         let asked = play.join()
@@ -108,11 +109,11 @@ struct OffsetTests {
         let ticket = play.ask { $0.delete("g", $1, now: $2, time: $3) }
         #expect(play.replies[ticket] == .error(.none))
         #expect(!play.shard.exists("g"))
-        // The client begins anew then.
+        // The pending member's ID is now unknown, so the client must join again without it.
         #expect(play.joined(play.join("g", id))?.error == .unknownMemberId)
     }
 
-    @Test func `are deleted by hand where no member subscribes`() {
+    @Test func `OffsetDelete removes only offsets of topics that no member subscribes to`() {
         let play = Play()
         let ids = play.stable()
         let claim = MemberClaim(ids[0], generation: 1)
@@ -125,7 +126,10 @@ struct OffsetTests {
         #expect(play.shard.offset(of: "g", "left", nil, 0) == nil)
     }
 
-    @Test func `expire when their group has been empty for the retention, not before`() {
+    @Test
+    func
+        `offsets of subscribed topics expire only after the group has been empty for the retention`()
+    {
         var settings = GroupSettings()
         settings.offsetRetention = .hours(1)
         settings.expiryInterval = .minutes(1)
@@ -147,7 +151,7 @@ struct OffsetTests {
         #expect(!play.successor().shard.exists("g"))
     }
 
-    @Test func `go with their topic`() {
+    @Test func `deleting a topic deletes its committed offsets`() {
         let play = Play()
         _ = play.commit()
         _ = play.commit("g", topic: "u")

@@ -7,7 +7,7 @@ import Model
 @testable import Groups
 
 extension GroupSettings {
-    /// Kafka's defaults, but targets of consumer groups follow each change at once.
+    /// Kafka's defaults, but with no assignment interval for consumer and share groups.
     static var prompt: GroupSettings {
         var settings = GroupSettings()
         settings.consumer.assignmentInterval = .zero
@@ -16,27 +16,28 @@ extension GroupSettings {
     }
 }
 
-/// A shard with its household in memory: writes are appended at once, and committed at once unless held back.
+/// A test fixture that drives a `GroupShard` with an in-memory log. Writes are appended immediately, and committed
+/// immediately unless `holdsCommits` is set.
 final class Play {
     var shard: GroupShard
     private(set) var now: Instant
     private(set) var log: [GroupRecord] = []
-    /// Groups whose patterns are to be matched.
+    /// The groups for which the shard requested pattern resolution, in order.
     private(set) var resolutions: [Identifier] = []
-    /// Groups whose targets are to be made away from the loop, and what it takes.
+    /// The groups that requested an offloaded target assignment. `tasks` holds the computations in flight.
     private(set) var targetsWanted: [Identifier] = []
     var tasks: [TargetTask] = []
     var keeper = ShareStateKeeper()
     private(set) var replies: [Ticket: GroupReply] = [:]
     private(set) var rebalances: [Rebalance] = []
-    /// Writes that wait, while commits are held back.
+    /// The writes that are appended but not committed yet.
     private(set) var uncommitted: [GroupWrite] = []
     var holdsCommits = false
-    /// The log takes nothing: every write fails with this.
+    /// If set, every append fails with this error.
     var failure: ErrorCode?
     private var nextTicket: UInt64 = 0
 
-    /// What is in the log.
+    /// An entry of the in-memory log: a record or a transaction marker.
     enum Stored {
         case record(GroupRecord, in: ProducerID?)
         case end(ProducerID, isCommit: Bool)
@@ -64,26 +65,26 @@ final class Play {
         perform(shard.loaded(now: now, time: time))
     }
 
-    /// How much the wall clock is ahead of the time that passes.
+    /// The offset of the wall clock from the monotonic clock.
     var clockOffset = Duration.zero
 
     var time: Timestamp {
         Timestamp(now.nanoseconds / 1_000_000 + clockOffset.inMilliseconds)
     }
 
-    /// A coordinator that has read this one's log.
+    /// Simulates a failover: returns a new coordinator that has loaded this one's log.
     func successor() -> Play {
         Play(shard.settings, loading: stored, at: now, image: shard.image)
     }
 
-    /// The marker of a transaction's end comes into the log.
+    /// Appends a transaction marker and applies it to the shard.
     @discardableResult
     func end(_ producer: ProducerID, isCommit: Bool) -> [Identifier] {
         stored.append(.end(producer, isCommit: isCommit))
         return shard.transactionEnded(producer, isCommit: isCommit)
     }
 
-    /// The end of a turn: the work on targets begins. Returns how many have begun.
+    /// Starts the requested target computations, as the driver does after an event. Returns how many started.
     @discardableResult
     func beginTargets() -> Int {
         let begun = targetsWanted.compactMap { shard.beginTarget(of: $0) }
@@ -92,7 +93,7 @@ final class Play {
         return begun.count
     }
 
-    /// The targets that were begun are made, and come back.
+    /// Runs the target computations in flight and passes their results to the shard.
     func endTargets() {
         let made = tasks.map { $0.run() }
         tasks = []
@@ -136,14 +137,14 @@ final class Play {
         }
     }
 
-    /// Everything that was appended is committed.
+    /// Commits all appended writes.
     func commitLog() {
         let ready = uncommitted
         uncommitted = []
         for write in ready { perform(shard.committed(write, now: now, time: time)) }
     }
 
-    /// Time passes, deadline by deadline.
+    /// Advances the clock, firing each timer at its due time.
     func pass(_ length: Duration) {
         let end = now + length
         while let next = shard.nextDeadline, next <= end {
@@ -153,7 +154,7 @@ final class Play {
         now = end
     }
 
-    // MARK: What clients do
+    // MARK: Client requests
 
     func join(
         _ group: Identifier = "g", _ member: Identifier = "", instance: Identifier? = nil,
@@ -221,7 +222,7 @@ final class Play {
         return reply
     }
 
-    /// A group with that many members, stable at generation 1; their ids in order of joining.
+    /// Creates a stable classic group at generation 1 with `count` members. Returns their IDs in join order.
     func stable(_ count: Int = 1, group: Identifier = "g") -> [Identifier] {
         let first = (0..<count).map { _ in join(group, takesMemberID: false) }
         pass(.seconds(10))

@@ -4,20 +4,20 @@ import Testing
 
 @testable import Groups
 
-@Suite("A share group")
+@Suite("Share group (KIP-932)")
 struct ShareGroupTests {
     private func play(_ settings: GroupSettings = .prompt) throws -> Play {
         Play(settings, image: try Play.image([("t", 3), ("u", 2)]))
     }
 
-    @Test func `gives a member what it subscribes to once that has a state`() throws {
+    @Test func `a share group assigns partitions once their share state is initialized`() throws {
         let play = try play()
         var one = ShareConsumer(id: "one")
         play.beat(&one)
         #expect(one.error == .none)
         #expect(one.epoch == 1)
         #expect(one.owned.isEmpty)
-        // It is soon to ask again, for the states are there at once.
+        // The share state is initialized immediately, so the next heartbeat returns the assignment.
         play.beat(&one)
         #expect(one.epoch == 2)
         #expect(one.owned.count == 3)
@@ -26,7 +26,8 @@ struct ShareGroupTests {
         #expect(play.rebalances.map(\.cause) == [.memberJoined, .topicsChanged])
     }
 
-    @Test func `tells a member to come back soon while states are being set up`() throws {
+    @Test func `the heartbeat interval is shortened while share state is being initialized`() throws
+    {
         let play = try play()
         play.keeper.isSilent = true
         var one = ShareConsumer(id: "one")
@@ -38,7 +39,7 @@ struct ShareGroupTests {
         #expect(play.keeper.waiting.count == 1)
     }
 
-    @Test func `shares a partition among members where there are more of them`() throws {
+    @Test func `members share partitions when there are more members than partitions`() throws {
         let play = try play()
         var members = (0..<6).map { ShareConsumer(id: "m\($0)") }
         for _ in 0..<2 { for index in members.indices { play.beat(&members[index]) } }
@@ -48,7 +49,7 @@ struct ShareGroupTests {
         #expect(taken.values.allSatisfy { $0.count == 2 })
     }
 
-    @Test func `goes on with those who stay`() throws {
+    @Test func `the partitions of a share member that leaves go to the remaining members`() throws {
         let play = try play()
         var one = play.shareConsumer("one")
         var two = play.shareConsumer("two")
@@ -65,7 +66,7 @@ struct ShareGroupTests {
         #expect(two.error == .unknownMemberId)
     }
 
-    @Test func `removes who is silent for its session`() throws {
+    @Test func `a share group member is removed when its session expires`() throws {
         let play = try play()
         _ = play.shareConsumer("one")
         play.pass(.seconds(40))
@@ -76,7 +77,7 @@ struct ShareGroupTests {
         #expect(play.shard.describeShare("s")?.members.map(\.id) == ["two"])
     }
 
-    @Test func `fences who is at another epoch, and forgives who missed one answer`() throws {
+    @Test func `a share group fences a wrong member epoch but accepts the previous one`() throws {
         let play = try play()
         let one = play.shareConsumer("one")
         for (epoch, error) in [(7, ErrorCode.fencedMemberEpoch), (1, .none), (2, .none)] {
@@ -92,7 +93,7 @@ struct ShareGroupTests {
         #expect(stranger.error == .groupIdNotFound)
     }
 
-    @Test func `refuses what makes no sense`() throws {
+    @Test func `a share group heartbeat with invalid fields is rejected`() throws {
         let play = try play()
         let changes: [(inout ShareHeartbeat) -> Void] = [
             { $0.memberID = "" }, { $0.rackID = "" }, { $0.topics = [] }, { $0.topics = nil },
@@ -109,7 +110,7 @@ struct ShareGroupTests {
         #expect(play.shard.listing.isEmpty)
     }
 
-    @Test func `has no more members than it may`() throws {
+    @Test func `a share group at its maximum size rejects new members`() throws {
         var settings = GroupSettings.prompt
         settings.share.sizeMax = 1
         let play = try play(settings)
@@ -121,7 +122,7 @@ struct ShareGroupTests {
         #expect(one.error == .none)
     }
 
-    @Test func `goes by the times that it has set, within bounds`() throws {
+    @Test func `a share group's timing overrides apply within the broker's bounds`() throws {
         var settings = GroupSettings.prompt
         settings.share.heartbeatBounds = .seconds(5)...(.seconds(15))
         let play = try play(settings)
@@ -135,7 +136,8 @@ struct ShareGroupTests {
         #expect(play.shard.describeShare("s")?.state == "Empty")
     }
 
-    @Test func `waits between two targets, but not while nobody has anything`() throws {
+    @Test func `a share group waits for the assignment interval unless nothing is assigned`() throws
+    {
         var settings = GroupSettings.prompt
         settings.share.assignmentInterval = .seconds(1)
         let play = try play(settings)
@@ -153,11 +155,11 @@ struct ShareGroupTests {
         #expect(one.owned.count + two.owned.count == 3)
     }
 
-    @Test func `follows what its members subscribe to`() throws {
+    @Test func `a subscription change updates a share member's assignment`() throws {
         let play = try play()
         var one = play.shareConsumer("one")
         play.beat(&one, topics: ["u"])
-        // Not what it has left, though the next target is not made yet.
+        // The old topic is removed from the assignment even though the next target is not computed yet.
         #expect(one.owned.isEmpty)
         play.beat(&one)
         #expect(one.owned.count == 2)
@@ -165,7 +167,7 @@ struct ShareGroupTests {
         #expect(one.owned.count == 5)
     }
 
-    @Test func `takes in partitions and topics that come, and lets go of those that go`() throws {
+    @Test func `a share group assigns new partitions and topics and drops deleted ones`() throws {
         let play = try play()
         var one = play.shareConsumer("one", topics: ["t", "new"])
         #expect(one.owned.count == 3)
@@ -188,7 +190,7 @@ struct ShareGroupTests {
         #expect(play.shard.initializedPartitions(of: "s")?.count == 5)
     }
 
-    @Test func `is known to the next coordinator`() throws {
+    @Test func `a share group survives a coordinator failover`() throws {
         let play = try play()
         var one = play.shareConsumer("one")
         let next = play.successor()
@@ -200,9 +202,11 @@ struct ShareGroupTests {
         #expect(next.shard.describeShare("s")?.state == "Empty")
     }
 
-    /// What leaders of partitions still store for a group that is gone must not count for its namesake.
+    /// State that partition leaders still write for a deleted group must not affect a new group with the same ID.
     @Test(arguments: [Duration.zero, .seconds(1_800_000_000)])
-    func `never begins at an epoch that one of its name has had`(_ clock: Duration) throws {
+    func `a recreated share group never reuses an epoch of the deleted group`(_ clock: Duration)
+        throws
+    {
         let play = try play()
         play.clockOffset = clock
         var epochs: [Int32] = []
@@ -252,7 +256,7 @@ struct ShareGroupTests {
                 == 7)
     }
 
-    @Test func `and groups of other kinds do not take each other's names`() throws {
+    @Test func `share groups and groups of other types cannot use each other's group IDs`() throws {
         let play = try play()
         var one = play.shareConsumer("one")
         var consumer = Consumer(id: "one")

@@ -3,7 +3,7 @@ import Model
 
 @testable import Groups
 
-/// The share coordinators, as far as groups see them.
+/// An in-memory stand-in for the share coordinators.
 struct ShareStateKeeper {
     struct State: Equatable {
         let epoch: Int32
@@ -11,14 +11,14 @@ struct ShareStateKeeper {
     }
 
     var states: [Identifier: [PartitionKey: State]] = [:]
-    /// They do not answer.
+    /// If true, tasks are queued and get no response.
     var isSilent = false
-    /// They refuse everything with this.
+    /// If set, every partition of every task fails with this error.
     var failure: ErrorCode?
-    /// What they were asked, and have not answered.
+    /// The tasks that have not been processed yet.
     var waiting: [ShareStateTask] = []
 
-    /// Does a task. Returns what could not be done.
+    /// Performs a task and returns the error for each partition that failed.
     mutating func perform(_ task: ShareStateTask) -> [PartitionKey: ErrorCode] {
         var failures: [PartitionKey: ErrorCode] = [:]
         for key in task.partitions.keys {
@@ -41,25 +41,25 @@ struct ShareStateKeeper {
     }
 }
 
-/// A member of a share group, which does what it is told.
+/// A simulated share group member that applies every assignment change immediately.
 struct ShareConsumer {
     let id: Identifier
     var epoch: Int32 = 0
     var owned = PartitionSet()
     var error = ErrorCode.none
-    /// When it is to be heard of again.
+    /// The heartbeat interval from the last response.
     var interval = Duration.zero
 }
 
 extension Play {
-    /// The share coordinators are back, and do what they were asked, the last first if `isReversed`.
+    /// Resumes the share coordinators and processes their queued tasks, in reverse order if `isReversed`.
     func wakeKeeper(isReversed: Bool) {
         if isReversed { keeper.waiting.reverse() }
         keeper.isSilent = false
         changeStates()
     }
 
-    /// The share coordinators answer.
+    /// Processes the queued share coordinator tasks and reports the results to the shard.
     func changeStates() {
         let tasks = keeper.waiting
         keeper.waiting = []
@@ -69,7 +69,7 @@ extension Play {
         }
     }
 
-    /// One heartbeat; the first says everything.
+    /// Sends one heartbeat and applies the response. A joining heartbeat carries all fields.
     func beat(
         _ consumer: inout ShareConsumer, in group: Identifier = "s", topics: [Identifier]? = nil,
         change: (inout ShareHeartbeat) -> Void = { _ in }
@@ -98,7 +98,7 @@ extension Play {
         return consumer
     }
 
-    /// The code that a request without a better answer got.
+    /// Returns the error code of a response that consists only of an error code.
     func error(_ ticket: Ticket) -> ErrorCode? {
         guard case .error(let error, _)? = replies[ticket] else { return nil }
         return error

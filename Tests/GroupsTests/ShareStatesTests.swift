@@ -5,7 +5,7 @@ import Testing
 
 @testable import Groups
 
-@Suite("The states of a share group's partitions")
+@Suite("Share state management in the group coordinator")
 struct ShareStatesTests {
     private let play: Play
 
@@ -26,7 +26,9 @@ struct ShareStatesTests {
         play.ask { $0.deleteOffsets(ofShare: "s", topics, $1, now: $2, time: $3) }
     }
 
-    @Test func `are asked for once, and again when nobody answers or something is wrong`() throws {
+    @Test func `share state initialization is sent once and retried after a timeout or an error`()
+        throws
+    {
         play.keeper.isSilent = true
         var one = ShareConsumer(id: "one")
         play.beat(&one)
@@ -45,8 +47,7 @@ struct ShareStatesTests {
         #expect(one.owned.count == 3)
     }
 
-    @Test func `are asked for by the next coordinator where this one did not hear of them`() throws
-    {
+    @Test func `a new coordinator retries a share state initialization left in flight`() throws {
         play.keeper.isSilent = true
         var one = ShareConsumer(id: "one")
         play.beat(&one)
@@ -56,7 +57,8 @@ struct ShareStatesTests {
         #expect(one.owned.count == 3)
     }
 
-    @Test func `are not asked for before it is written that they may be there`() throws {
+    @Test func `share state is not initialized until the initializing record is committed`() throws
+    {
         play.holdsCommits = true
         var one = ShareConsumer(id: "one")
         play.beat(&one)
@@ -65,7 +67,9 @@ struct ShareStatesTests {
         #expect(play.keeper.states["s"]?.count == 3)
     }
 
-    @Test func `of a group that is gone make room for those of its namesake`() throws {
+    @Test func `leftover share state of a deleted group is replaced for a new group with its ID`()
+        throws
+    {
         play.keeper.states["s"] = [try key("t", 1): .init(epoch: 9, start: 4)]
         var one = ShareConsumer(id: "one")
         play.beat(&one)
@@ -75,7 +79,7 @@ struct ShareStatesTests {
         #expect(play.keeper.states["s"]?[try key("t", 1)]?.start == -1)
     }
 
-    @Test func `begin where somebody has said`() throws {
+    @Test func `AlterShareGroupOffsets sets the start offsets of an empty share group`() throws {
         let altered = alter([("t", 1, 7), ("t", 3, 7), ("none", 0, 7)])
         #expect(
             play.codes(altered) == [.none, .unknownTopicOrPartition, .unknownTopicOrPartition])
@@ -93,14 +97,14 @@ struct ShareStatesTests {
         #expect(play.error(alter([("t", 0, 7)], of: "g")) == .groupIdNotFound)
     }
 
-    @Test func `are deleted with the offsets of a topic`() throws {
+    @Test func `DeleteShareGroupOffsets deletes a topic's share state and can be retried`() throws {
         #expect(play.error(forget(["t"])) == .groupIdNotFound)
         var one = play.shareConsumer("one", topics: ["t", "u"])
         #expect(play.error(forget(["t"])) == .nonEmptyGroup)
         play.beat(&one) { $0.epoch = -1 }
         play.keeper.failure = .coordinatorNotAvailable
         #expect(play.codes(forget(["t"])) == [.coordinatorNotAvailable])
-        // Whoever tries again gets to the end.
+        // A retry completes the deletion.
         play.keeper.failure = nil
         #expect(play.codes(forget(["none", "t"])) == [.unknownTopicOrPartition, .none])
         #expect(play.codes(forget(["t"])) == [.unknownTopicOrPartition])
@@ -108,7 +112,7 @@ struct ShareStatesTests {
         #expect(play.shard.initializedPartitions(of: "s")?.count == 2)
     }
 
-    @Test func `are deleted before their group`() throws {
+    @Test func `a share group is deleted only after its share state has been deleted`() throws {
         var one = play.shareConsumer("one")
         #expect(play.error(play.delete("s")) == .nonEmptyGroup)
         play.beat(&one) { $0.epoch = -1 }
@@ -124,7 +128,9 @@ struct ShareStatesTests {
     }
 
     @Test(arguments: [false, true])
-    func `do not end a group that somebody has joined meanwhile`(isReversed: Bool) throws {
+    func `deleting a share group fails if a member joins during the deletion`(isReversed: Bool)
+        throws
+    {
         var one = play.shareConsumer("one")
         play.beat(&one) { $0.epoch = -1 }
         play.keeper.isSilent = true
@@ -139,7 +145,9 @@ struct ShareStatesTests {
     }
 
     @Test(arguments: [false, true])
-    func `begin where somebody has said, though a member joins before`(isReversed: Bool) throws {
+    func `an altered start offset is kept when a member joins during the change`(isReversed: Bool)
+        throws
+    {
         play.keeper.isSilent = true
         let altered = alter([("t", 1, 7)])
         var one = ShareConsumer(id: "one")
@@ -151,7 +159,7 @@ struct ShareStatesTests {
         #expect(play.keeper.states["s"]?.mapValues(\.start)[try key("t", 1)] == 7)
     }
 
-    @Test func `are changed by one at a time`() throws {
+    @Test func `admin changes are rejected while a share state request is in flight`() throws {
         play.keeper.isSilent = true
         var one = ShareConsumer(id: "one")
         play.beat(&one)
@@ -168,7 +176,9 @@ struct ShareStatesTests {
     }
 
     @Test(arguments: [false, true])
-    func `are kept when those who were asked first come last`(isReversed: Bool) throws {
+    func `share state is kept when an initialization and its retry arrive in either order`(
+        isReversed: Bool
+    ) throws {
         play.keeper.isSilent = true
         var one = ShareConsumer(id: "one")
         play.beat(&one)
@@ -185,7 +195,7 @@ struct ShareStatesTests {
         #expect(play.keeper.states["s"]?.count == 3)
     }
 
-    @Test func `are not asked about when the log takes nothing`() throws {
+    @Test func `no share state request is sent when the log append fails`() throws {
         var one = play.shareConsumer("one")
         play.beat(&one) { $0.epoch = -1 }
         play.failure = .notCoordinator

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Groups
 
-@Suite("The simple assignor")
+@Suite("Simple assignor of share groups")
 struct SimpleAssignmentTests {
     private func id(_ number: UInt64) -> TopicID { TopicID(UUID(high: 1, low: number)) }
 
@@ -18,20 +18,20 @@ struct SimpleAssignmentTests {
             id: name, instanceID: nil, rack: nil, topics: Set(topics.map(id)), current: current)
     }
 
-    @Test func `gives nobody anything where there is nothing, or what nobody subscribes to`() {
+    @Test func `the simple assignor assigns nothing without members, partitions or subscribers`() {
         #expect(SimpleAssignment([], topics(3)).result == [])
         let idle = SimpleAssignment([member("a", 0), member("b")], PartitionSet())
         #expect(idle.result == [PartitionSet(), PartitionSet()])
         #expect(SimpleAssignment([member("a", 1)], topics(3)).result == [PartitionSet()])
     }
 
-    @Test func `gives each partition to one member if there are enough of them`() {
+    @Test func `the simple assignor shares no partition if there are enough for all members`() {
         let shares = SimpleAssignment([member("a", 0, 1), member("b", 0, 1)], topics(3, 2)).result
         #expect(shares.map(\.count) == [3, 2])
         #expect(shares[0].intersection(shares[1]).isEmpty)
     }
 
-    @Test func `gives members of different subscriptions what they want`() {
+    @Test func `the simple assignor respects different subscriptions`() {
         let shares = SimpleAssignment(
             [member("a", 0), member("b", 1), member("c", 0, 1)], topics(2, 2)
         ).result
@@ -39,7 +39,7 @@ struct SimpleAssignmentTests {
         #expect(shares[0].union(shares[1]).union(shares[2]) == topics(2, 2))
     }
 
-    @Test func `moves nothing when nothing has changed, and little when somebody comes or goes`() {
+    @Test func `the simple assignor moves only the partitions that a membership change requires`() {
         let all = topics(7)
         func share(_ had: [Identifier: PartitionSet], _ names: Identifier...) -> [Identifier:
             PartitionSet]
@@ -48,7 +48,7 @@ struct SimpleAssignmentTests {
             let shares = SimpleAssignment(members, all).result
             return Dictionary(uniqueKeysWithValues: zip(names, shares))
         }
-        /// Whether everybody still has what it had in `less`.
+        /// Returns true if each member's partitions in `less` are a subset of its partitions in `more`.
         func keeps(_ less: [Identifier: PartitionSet], in more: [Identifier: PartitionSet]) -> Bool
         {
             less.allSatisfy { more[$0.key]?.union($0.value) == more[$0.key] }
@@ -61,7 +61,9 @@ struct SimpleAssignmentTests {
         #expect(keeps(had.filter { $0.key != "b" }, in: share(had, "a", "c")))
     }
 
-    @Test(arguments: 1...40) func `is even and complete whatever was before`(seed: UInt64) {
+    @Test(arguments: 1...40) func `the simple assignor stays balanced and complete under churn`(
+        seed: UInt64
+    ) {
         var chance = PRNG(seed: seed)
         var members: [AssignableMember] = []
         for round in 0..<12 {

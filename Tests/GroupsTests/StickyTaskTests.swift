@@ -3,7 +3,7 @@ import Testing
 
 @testable import Groups
 
-@Suite("The sticky assignor of tasks")
+@Suite("Sticky task assignor")
 struct StickyTaskTests {
     typealias Part = TopologyPlan.Part
 
@@ -12,7 +12,7 @@ struct StickyTaskTests {
         var threads: [AssignableThread]
         var standbys: Int
 
-        /// The tasks are shared out, and that is what the threads had next time.
+        /// Runs the assignor and stores the result as each thread's previous assignment for the next run.
         mutating func share(tags: [Identifier] = []) -> [Identifier: StreamsTasks] {
             let shares = StickyTaskAssignment(threads)
                 .result(parts, standbyCount: standbys, tags: tags)
@@ -40,7 +40,7 @@ struct StickyTaskTests {
             current: StreamsTasks())
     }
 
-    /// What must hold of every assignment.
+    /// Checks the invariants that every assignment must satisfy.
     private func check(_ shares: [Identifier: StreamsTasks], _ world: World) {
         let active = shares.values.flatMap(\.active)
         #expect(active.count == world.all.count, "every task is active once")
@@ -66,7 +66,9 @@ struct StickyTaskTests {
     }
 
     @Test(arguments: 0..<40)
-    func `is complete, balanced and keeps standbys from their active tasks`(seed: UInt64) {
+    func `task assignments are complete and balanced, with standbys on other processes`(
+        seed: UInt64
+    ) {
         var random = PRNG(seed: seed)
         func number(_ range: ClosedRange<Int>) -> Int {
             range.lowerBound + Int(random.next() % UInt64(range.count))
@@ -99,7 +101,7 @@ struct StickyTaskTests {
         #expect(world.threads == before, "nothing moves where nothing has changed")
     }
 
-    @Test func `moves no more than a newcomer is to have`() {
+    @Test func `the sticky assignor moves only as many tasks as a new member needs`() {
         var world = World(
             parts: [Part(id: "0", taskCount: 12, isStateful: true)],
             threads: (0..<3).map { Self.thread($0, of: $0) }, standbys: 0)
@@ -113,7 +115,7 @@ struct StickyTaskTests {
         #expect(after["m103"]?.active.count == 3)
     }
 
-    @Test func `gives the tasks of who is gone to those that have copies of their state`() {
+    @Test func `the tasks of a departed member go to members that have them as standbys`() {
         var world = World(
             parts: [Part(id: "0", taskCount: 6, isStateful: true)],
             threads: (0..<3).map { Self.thread($0, of: $0) }, standbys: 1)
@@ -126,7 +128,7 @@ struct StickyTaskTests {
         }
     }
 
-    @Test func `keeps copies where the tags differ`() {
+    @Test func `a standby task is placed on a process whose tag differs from the active task's`() {
         let threads = (0..<4).map { Self.thread($0, of: $0, tags: ["zone": $0 < 3 ? "a" : "b"]) }
         var world = World(
             parts: [Part(id: "0", taskCount: 4, isStateful: true)], threads: threads, standbys: 1)

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Groups
 
-@Suite("A streams group (KIP-1071)")
+@Suite("Streams group (KIP-1071)")
 struct StreamsGroupTests {
     private func play(
         _ settings: GroupSettings = Play.promptStreams,
@@ -18,7 +18,7 @@ struct StreamsGroupTests {
 
     // MARK: Members
 
-    @Test func `gives its first member all tasks at once`() throws {
+    @Test func `the first member of a streams group is assigned all tasks immediately`() throws {
         let play = try play()
         var one = StreamsThread("one")
         play.beat(&one)
@@ -33,7 +33,7 @@ struct StreamsGroupTests {
         #expect(one.reply.tasks == nil)
     }
 
-    @Test func `gives a task to another only when it is given up`() throws {
+    @Test func `a task moves to another member only after its owner has revoked it`() throws {
         let play = try play()
         var one = StreamsThread("one")
         var two = StreamsThread("two")
@@ -42,7 +42,7 @@ struct StreamsGroupTests {
         #expect(two.owned.isEmpty)
         #expect(two.reply.interval == .milliseconds(250))
         #expect(state(play) == "Reconciling")
-        // It is told to give up two, and still has them.
+        // The first member is asked to revoke two tasks but has not confirmed that yet.
         play.beat(&one)
         #expect(one.owned.active.count == 2)
         play.beat(&two)
@@ -55,7 +55,8 @@ struct StreamsGroupTests {
         #expect(state(play) == "Stable")
     }
 
-    @Test func `removes who does not give up in time, or is silent for its session`() throws {
+    @Test func `a streams member is removed when its rebalance timeout or session expires`() throws
+    {
         let play = try play()
         var one = StreamsThread("one")
         var two = StreamsThread("two")
@@ -74,7 +75,8 @@ struct StreamsGroupTests {
         #expect(play.rebalances.last?.cause == .sessionExpired)
     }
 
-    @Test func `gives the tasks of a member that leaves to others`() throws {
+    @Test func `the tasks of a member that leaves are reassigned to the remaining members`() throws
+    {
         let play = try play()
         var threads = [StreamsThread("one"), StreamsThread("two")]
         play.settle(&threads)
@@ -86,7 +88,9 @@ struct StreamsGroupTests {
         #expect(threads[0].error == .unknownMemberId)
     }
 
-    @Test func `keeps the place of a static member that is away`() throws {
+    @Test func `a static streams member that leaves temporarily gets its tasks back on rejoin`()
+        throws
+    {
         let play = try play()
         var threads = [StreamsThread("one", instance: "i"), StreamsThread("two")]
         play.settle(&threads)
@@ -106,7 +110,7 @@ struct StreamsGroupTests {
         #expect(other.error == .fencedInstanceId)
     }
 
-    @Test func `fences who is at another epoch, and tells who missed an answer its tasks again`()
+    @Test func `a wrong member epoch is fenced, but the previous epoch gets the tasks resent`()
         throws
     {
         let play = try play()
@@ -126,7 +130,7 @@ struct StreamsGroupTests {
         #expect(one.error == .fencedMemberEpoch)
     }
 
-    @Test func `takes no more members than it may`() throws {
+    @Test func `a full streams group rejects new members but lets existing ones rejoin`() throws {
         var settings = Play.promptStreams
         settings.streams.sizeMax = 1
         let play = try play(settings)
@@ -140,7 +144,7 @@ struct StreamsGroupTests {
         #expect(one.error == .none)
     }
 
-    @Test func `refuses what a heartbeat must not say`() throws {
+    @Test func `a streams heartbeat with invalid fields is rejected`() throws {
         let play = try play()
         var one = StreamsThread("one")
         func refused(_ change: (inout StreamsHeartbeat) -> Void) -> ErrorCode {
@@ -168,7 +172,9 @@ struct StreamsGroupTests {
 
     // MARK: Topologies
 
-    @Test func `waits for its topics, and says which it lacks`() throws {
+    @Test func `a streams group reports missing topics and assigns no tasks until they exist`()
+        throws
+    {
         let play = try play(Play.promptStreams, [("t", 3)])
         var one = StreamsThread("one")
         play.beat(&one, running: .counting)
@@ -183,14 +189,15 @@ struct StreamsGroupTests {
         #expect(one.told.isEmpty)
         #expect(one.owned.active.count == 6)
         #expect(state(play) == "Stable")
-        // Without the topic that it reads there is nothing to do.
+        // Without its source topic, the group assigns no tasks.
         try play.change([("r", 3), ("c", 3)])
         play.beat(&one)
         #expect(one.told == [.missingSourceTopics])
         #expect(one.owned.isEmpty)
     }
 
-    @Test func `lets a member give up what is gone with a part of a topic`() throws {
+    @Test func `a member may report and then revoke tasks whose partitions no longer exist`() throws
+    {
         let play = try play()
         var one = StreamsThread("one")
         play.beat(&one)
@@ -202,7 +209,7 @@ struct StreamsGroupTests {
         #expect(state(play) == "Stable")
     }
 
-    @Test func `has one topology as long as it has members`() throws {
+    @Test func `a topology change is rejected until the streams group is empty`() throws {
         let play = try play(Play.promptStreams, [("t", 2), ("r", 2), ("c", 2)])
         var one = StreamsThread("one")
         var two = StreamsThread("two")
@@ -216,7 +223,7 @@ struct StreamsGroupTests {
         #expect(two.owned.active.count == 4)
     }
 
-    @Test func `tells a member that its topology is an old one`() throws {
+    @Test func `a member with an older topology epoch receives the stale topology status`() throws {
         let play = try play()
         var topology = StreamsGroupTopologyValue.simple
         topology.epoch = 5
@@ -228,7 +235,8 @@ struct StreamsGroupTests {
         #expect(two.told == [.staleTopology])
     }
 
-    @Test func `tells all members when one wants all to stop`() throws {
+    @Test func `a shutdown request is sent to all members until the streams group is empty`() throws
+    {
         let play = try play()
         var threads = [StreamsThread("one"), StreamsThread("two")]
         play.settle(&threads)
@@ -242,9 +250,9 @@ struct StreamsGroupTests {
         #expect(next.told.isEmpty)
     }
 
-    // MARK: Targets
+    // MARK: Target assignment
 
-    @Test func `waits for more members before its first target`() throws {
+    @Test func `the first task assignment waits for the initial rebalance delay`() throws {
         var settings = Play.promptStreams
         settings.streams.initialDelay = .seconds(3)
         let play = try play(settings)
@@ -258,7 +266,7 @@ struct StreamsGroupTests {
         #expect(threads.allSatisfy { $0.owned.active.count == 2 && $0.told.isEmpty })
     }
 
-    @Test func `goes by what it has set for itself`() throws {
+    @Test func `a streams group's own configuration overrides the broker defaults`() throws {
         var settings = Play.promptStreams
         settings.streams.initialDelay = .seconds(3)
         var image = try Play.image([("t", 2), ("r", 2), ("c", 2)])
@@ -272,14 +280,16 @@ struct StreamsGroupTests {
         #expect(threads.allSatisfy { $0.owned.active.count == 2 })
         #expect(threads.flatMap { $0.owned.standby.texts }.sorted() == ["1_0", "1_1"])
         #expect(threads.allSatisfy { $0.owned.active.isDisjoint(with: $0.owned.standby) })
-        // What changes is taken up with the next heartbeat.
+        // A configuration change takes effect with the next heartbeat.
         try Play.set("streams.num.standby.replicas", "0", of: "a", in: &image)
         play.shard.image = image
         play.settle(&threads, running: .counting)
         #expect(threads.allSatisfy { $0.owned.standby.isEmpty })
     }
 
-    @Test func `tells where the partitions of a task are to be found`() throws {
+    @Test func `endpoint information is sent only to members with an outdated endpoint epoch`()
+        throws
+    {
         let play = try play()
         var threads = [StreamsThread("one"), StreamsThread("two")]
         threads[0].endpoint = StreamsEndpoint(host: "h", port: 1)
@@ -310,7 +320,9 @@ struct StreamsGroupTests {
         #expect(threads[1].reply.endpoints == nil)
     }
 
-    @Test func `has a large target made away from the loop`() throws {
+    @Test func `the target assignment of a large streams group is computed off the event loop`()
+        throws
+    {
         var settings = Play.promptStreams
         settings.streams.offloadMin = 8
         let play = try play(settings)
@@ -323,7 +335,7 @@ struct StreamsGroupTests {
         #expect(two.told == [.assignmentDelayed])
         #expect(two.reply.interval == .milliseconds(50))
         #expect(play.beginTargets() == 1)
-        // Who comes now waits for the next one, which is wanted when this one is there.
+        // A member that joins now waits for the next target, which is requested when this one completes.
         var three = StreamsThread("three")
         play.beat(&three)
         #expect(play.beginTargets() == 0)
@@ -336,9 +348,9 @@ struct StreamsGroupTests {
         #expect(state(play) == "Stable")
     }
 
-    // MARK: What is stored
+    // MARK: Persistence
 
-    @Test func `goes on with its next coordinator`() throws {
+    @Test func `a streams group survives a coordinator failover without a rebalance`() throws {
         let play = try play(Play.promptStreams, [("t", 2), ("r", 2), ("c", 2)])
         var threads = [StreamsThread("one"), StreamsThread("two")]
         play.settle(&threads, running: .counting)
@@ -354,7 +366,8 @@ struct StreamsGroupTests {
         #expect(next.successor().shard.describeStreams("a") == nil)
     }
 
-    @Test func `takes over the offsets of an empty classic group, and gives them back`() throws {
+    @Test func `offsets are kept when an empty group converts between classic and streams`() throws
+    {
         let play = try play()
         _ = play.commit("a", MemberClaim(""), 5)
         var one = StreamsThread("one")
@@ -372,7 +385,9 @@ struct StreamsGroupTests {
         #expect(two.error == .groupIdNotFound)
     }
 
-    @Test func `takes offsets from members only, and from those that missed an epoch`() throws {
+    @Test func `a commit with an older epoch is accepted only for tasks the member has kept`()
+        throws
+    {
         let play = try play()
         var one = StreamsThread("one")
         play.beat(&one)

@@ -4,7 +4,7 @@ import Model
 
 @testable import Groups
 
-/// A thread of a Kafka Streams application, which does what it is told: it gives up and takes over at once.
+/// A simulated Kafka Streams thread that applies every assignment change immediately.
 struct StreamsThread {
     let id: Identifier
     var process: Identifier
@@ -24,19 +24,19 @@ struct StreamsThread {
         self.instance = instance
     }
 
-    /// Kinds of what it was told, beside its tasks.
+    /// The status codes of the last successful response.
     var told: [StreamsStatus.Kind] { reply.statuses.map(\.kind) }
 }
 
 extension StreamsGroupTopologyValue {
     typealias Part = Subtopology
 
-    /// Part `0` reads `t` and has no state.
+    /// A topology with one stateless subtopology, `0`, which reads topic `t`.
     static let simple = StreamsGroupTopologyValue(subtopologies: [
         Part(subtopologyID: "0", sourceTopics: ["t"])
     ])
 
-    /// Part `0` reads `t` and writes `r`, which part `1` reads and counts.
+    /// A topology in which subtopology `0` reads `t` and writes `r`, and stateful subtopology `1` reads `r`.
     static let counting = StreamsGroupTopologyValue(subtopologies: [
         Part(subtopologyID: "0", sourceTopics: ["t"], repartitionSinkTopics: ["r"]),
         Part(
@@ -46,7 +46,7 @@ extension StreamsGroupTopologyValue {
 }
 
 extension Play {
-    /// Targets of streams groups follow each change at once.
+    /// Settings with no assignment interval or initial delay for streams groups.
     static var promptStreams: GroupSettings {
         var settings = GroupSettings.prompt
         settings.streams.assignmentInterval = .zero
@@ -54,7 +54,7 @@ extension Play {
         return settings
     }
 
-    /// One heartbeat; the first says everything.
+    /// Sends one heartbeat and applies the response. A joining heartbeat carries all fields.
     func beat(
         _ thread: inout StreamsThread, in group: Identifier = "a",
         running topology: StreamsGroupTopologyValue = .simple,
@@ -90,7 +90,7 @@ extension Play {
         }
     }
 
-    /// Heartbeats of all until nothing moves any more.
+    /// Sends heartbeats from all threads for enough rounds that the group converges.
     func settle(
         _ threads: inout [StreamsThread], running topology: StreamsGroupTopologyValue = .simple
     ) {
@@ -99,7 +99,7 @@ extension Play {
         }
     }
 
-    /// The cluster has other topics now.
+    /// Replaces the cluster's topics and notifies the shard.
     func change(_ topics: [(name: Identifier, partitions: Int32)]) throws {
         perform(
             shard.metadataChanged(
@@ -108,6 +108,6 @@ extension Play {
 }
 
 extension Set<TaskID> {
-    /// Written as `0_1`, as Kafka Streams does.
+    /// The sorted task IDs in Kafka Streams' format, such as `0_1`.
     var texts: [String] { sorted().map { "\($0.subtopology)_\($0.partition)" } }
 }

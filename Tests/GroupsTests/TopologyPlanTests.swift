@@ -5,7 +5,7 @@ import Testing
 
 @testable import Groups
 
-@Suite("What a topology makes of the topics that there are")
+@Suite("Streams topology plan")
 struct TopologyPlanTests {
     typealias Topology = StreamsGroupTopologyValue
 
@@ -15,7 +15,7 @@ struct TopologyPlanTests {
         TopologyPlan(Topology(subtopologies: parts), try Play.image(topics))
     }
 
-    @Test func `has as many tasks as the largest topic that is read has partitions`() throws {
+    @Test func `a subtopology has one task per partition of its largest input topic`() throws {
         let plan = try plan(
             [
                 .init(subtopologyID: "1", sourceTopics: ["b"]),
@@ -29,7 +29,7 @@ struct TopologyPlanTests {
         #expect(plan.parts.map(\.isStateful) == [true, false])
     }
 
-    @Test func `names up to three topics that are to be read and are not there`() throws {
+    @Test func `the missing source topics status names at most three topics`() throws {
         let plan = try plan(
             [.init(subtopologyID: "0", sourceTopics: ["e", "d", "c", "b", "a"])], [("e", 1)])
         #expect(
@@ -41,7 +41,8 @@ struct TopologyPlanTests {
         #expect(plan.validatedEpoch == -1)
     }
 
-    @Test func `follows repartition topics from part to part, in whatever order they come`() throws
+    @Test func `partition counts propagate through repartition topics in any subtopology order`()
+        throws
     {
         // t ─► 2 ─► r1 ─► 0 ─► r2 ─► 1, and u ─► 0.
         let plan = try plan(
@@ -57,13 +58,17 @@ struct TopologyPlanTests {
         #expect(plan.problem?.kind == .missingInternalTopics)
     }
 
-    @Test func `cannot say how large a repartition topic is that nobody writes`() throws {
+    @Test func `a repartition topic that no subtopology writes is reported as a missing source`()
+        throws
+    {
         let plan = try plan(
             [.init(subtopologyID: "0", repartitionSourceTopics: [.init(name: "r")])], [])
         #expect(plan.problem?.kind == .missingSourceTopics)
     }
 
-    @Test func `gives copartitioned topics the same size`() throws {
+    @Test func `a flexible repartition topic gets the partition count of its copartitioned topic`()
+        throws
+    {
         func parts(fixed: Int32) -> [Topology.Part] {
             [
                 .init(subtopologyID: "0", sourceTopics: ["t"], repartitionSinkTopics: ["r"]),
@@ -81,7 +86,7 @@ struct TopologyPlanTests {
         #expect(try plan(parts(fixed: 8), [("t", 2), ("u", 8), ("r", 8)]).isReady)
     }
 
-    @Test func `refuses topics that are read together and differ`() throws {
+    @Test func `copartitioned source topics with different partition counts are rejected`() throws {
         let parts = [
             Topology.Part(
                 subtopologyID: "0", sourceTopics: ["t", "u"],
@@ -93,14 +98,16 @@ struct TopologyPlanTests {
                 == "Following topics do not have the same number of partitions: [{t=2, u=3}]")
     }
 
-    @Test func `refuses an internal topic of another size`() throws {
+    @Test func `an existing internal topic with the wrong partition count is rejected`() throws {
         let plan = TopologyPlan(.counting, try Play.image([("t", 3), ("r", 3), ("c", 2)]))
         #expect(
             plan.problem?.detail
                 == "Existing topic c has different number of partitions: expected 3, found 2")
     }
 
-    @Test func `makes a topic as the application wants it`() throws {
+    @Test func `a missing internal topic gets the topology's replication factor and configs`()
+        throws
+    {
         let plan = try plan(
             [
                 .init(
@@ -112,14 +119,14 @@ struct TopologyPlanTests {
                         .init(name: "t"),
                     ])
             ], [("t", 4)])
-        // A changelog that is read anyway is there.
+        // A changelog that is also a source topic already exists, so it is not reported as missing.
         #expect(plan.missing.map(\.name) == ["c"])
         #expect(plan.missing.first?.partitionCount == 4)
         #expect(plan.missing.first?.replicationFactor == 2)
         #expect(plan.missing.first?.configs.map(\.value) == ["compact"])
     }
 
-    @Test func `shares out no more tasks than a coordinator can hold`() throws {
+    @Test func `a topology that exceeds the task limit gets no tasks`() throws {
         let parts = (0..<1_001).map { Topology.Part(subtopologyID: "\($0)", sourceTopics: ["t"]) }
         let plan = try plan(parts, [("t", 100)])
         #expect(plan.problem?.kind == .incorrectlyPartitionedTopics)

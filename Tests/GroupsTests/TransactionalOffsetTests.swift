@@ -3,7 +3,7 @@ import Testing
 
 @testable import Groups
 
-@Suite("Offsets committed with a transaction (KIP-447)")
+@Suite("Transactional offset commits (KIP-447)")
 struct TransactionalOffsetTests {
     private static let producer = OffsetProducer(id: ProducerID(7), epoch: 0)
 
@@ -30,7 +30,8 @@ struct TransactionalOffsetTests {
     }
 
     @Test(arguments: [true, false])
-    func `count when it is committed, and never when it is aborted`(_ isCommit: Bool) {
+    func `transactional offsets take effect on commit and are discarded on abort`(_ isCommit: Bool)
+    {
         let play = Play()
         _ = play.commit("g", MemberClaim(""), 5)
         #expect(commit(play) == .offsets([.none]))
@@ -44,7 +45,7 @@ struct TransactionalOffsetTests {
         }
     }
 
-    @Test func `wait for the end of their own producer's transaction`() {
+    @Test func `transactional offsets stay pending until their own producer's transaction ends`() {
         let play = Play()
         commit(play, 9)
         commit(play, 11, by: OffsetProducer(id: ProducerID(8), epoch: 3))
@@ -53,13 +54,13 @@ struct TransactionalOffsetTests {
         #expect(isUnstable(play))
         #expect(play.end(ProducerID(9), isCommit: true) == [])
         play.end(ProducerID(7), isCommit: true)
-        // The later of the two stands, whichever transaction ends first.
+        // The offset that was written later wins, whichever transaction ends first.
         #expect(offset(play) == 11)
         #expect(!isUnstable(play))
         #expect(offset(play.successor()) == 11)
     }
 
-    @Test func `give way to what was committed since without a transaction`() {
+    @Test func `a transactional offset does not overwrite a later non-transactional commit`() {
         let play = Play()
         commit(play, 9)
         _ = play.commit("g", MemberClaim(""), 20)
@@ -68,7 +69,7 @@ struct TransactionalOffsetTests {
         #expect(offset(play.successor()) == 20)
     }
 
-    @Test func `are the last of their transaction for a partition`() {
+    @Test func `the last offset that a transaction commits for a partition wins`() {
         let play = Play()
         commit(play, 9)
         commit(play, 10)
@@ -77,7 +78,8 @@ struct TransactionalOffsetTests {
         #expect([offset(play), offset(play, "u")] == [10, 3])
     }
 
-    @Test func `come from members of the present generation, if they say from whom`() {
+    @Test
+    func `a transactional commit that names a member is checked against the current generation`() {
         let play = Play()
         let ids = play.stable()
         #expect(commit(play, 9) == .offsets([.none]))
@@ -98,7 +100,8 @@ struct TransactionalOffsetTests {
                 == .error(.invalidProducerIdMapping))
     }
 
-    @Test func `are taken while the group shares its partitions out`() {
+    @Test func `a transactional commit is accepted while a classic group waits for its assignment`()
+    {
         let play = Play()
         let ticket = play.join(takesMemberID: false)
         play.pass(.seconds(10))
@@ -106,7 +109,9 @@ struct TransactionalOffsetTests {
         #expect(commit(play, 9, MemberClaim(id, generation: 1)) == .offsets([.none]))
     }
 
-    @Test func `come from consumers at their present epoch`() throws {
+    @Test func `a transactional commit to a consumer group is checked against the member epoch`()
+        throws
+    {
         let play = Play(image: try Play.image([("t", 1)]))
         var one = Consumer(id: "1")
         play.beat(&one)
@@ -115,16 +120,17 @@ struct TransactionalOffsetTests {
         #expect(commit(play, 9, MemberClaim("2", generation: 1)) == .error(.unknownMemberId))
     }
 
-    @Test func `are not kept when the log does not take them`() {
+    @Test func `a transactional offset is not left pending when the log append fails`() {
         let play = Play()
         play.failure = .invalidProducerEpoch
         #expect(commit(play) == .error(.invalidProducerEpoch))
         #expect(!isUnstable(play))
     }
 
-    // MARK: Their end
+    // MARK: Expiration and deletion
 
-    @Test func `keep their group and what they are about from growing old`() {
+    @Test
+    func `a pending transactional offset keeps its partition's offset and group from expiring`() {
         var settings = GroupSettings.prompt
         settings.offsetRetention = .seconds(100)
         settings.expiryInterval = .seconds(10)
@@ -140,7 +146,7 @@ struct TransactionalOffsetTests {
         #expect(!play.shard.exists("g"))
     }
 
-    @Test func `go with their group, with their partition, and with their topic`() {
+    @Test func `pending offsets are removed by group deletion, OffsetDelete and topic deletion`() {
         let play = Play()
         commit(play)
         #expect(play.shard.exists("g"))

@@ -1,11 +1,11 @@
 import Configuration
 import Testing
 
-@Suite("The configuration's papers")
+@Suite("Configuration documentation and examples")
 struct ConfigurationPaperTests {
     private let tree = SourceTree.shared
 
-    @Test func `say what the table says`() {
+    @Test func `the configuration reference matches the settings table`() {
         if SourceTree.isRegenerating {
             #expect(tree.write(ConfigurationPage.path, ConfigurationPage.text))
         } else {
@@ -15,7 +15,7 @@ struct ConfigurationPaperTests {
         }
     }
 
-    @Test func `start a node without a warning, each of them`() throws {
+    @Test func `every example cluster configuration parses without warnings`() throws {
         let files = tree.files.filter {
             $0.path.hasPrefix("cluster-configs/") && $0.path.hasSuffix(".properties")
         }
@@ -32,7 +32,7 @@ struct ConfigurationPaperTests {
     }
 }
 
-@Suite("The generated papers")
+@Suite("Generated documentation")
 struct GeneratedPaperTests {
     private let tree = SourceTree.shared
 
@@ -45,9 +45,9 @@ struct GeneratedPaperTests {
         }
     }
 
-    @Test func `name every tool and its flags`() { compare(ToolsPage.path, ToolsPage.text) }
+    @Test func `the tools reference is up to date`() { compare(ToolsPage.path, ToolsPage.text) }
 
-    @Test func `name every API and every error`() {
+    @Test func `the protocol reference matches the API and error tables`() {
         compare(ProtocolPage.path, ProtocolPage.text)
     }
 }

@@ -1,12 +1,12 @@
-/// Which room may import which: docs/ARCHITECTURE.md draws it, this is the one table of it.
+/// The table of allowed imports between modules. docs/ARCHITECTURE.md shows it as a diagram.
 enum FloorPlan {
-    /// Every room with what it may use. Imports point down; the few sideways ones are named here.
+    /// The modules that each module may import. Imports point to lower layers, except for a few within a layer.
     static let uses: [String: Set<String>] = [
-        // 0 words
+        // Layer 0: foundation
         "Bytes": ["CCRC"],
         "Model": ["Bytes"],
         "Ports": ["Bytes", "Model"],
-        // 1 languages
+        // Layer 1: formats
         "WireSchema": [],
         "Wire": words,
         "WireMessages": words.union(["Wire"]),
@@ -18,7 +18,7 @@ enum FloorPlan {
         "SASL": words.union(["Wire", "WireMessages", "Cryptography"]),
         "Configuration": words,
         "Telemetry": words,
-        // 2 minds
+        // Layer 2: state machines
         "Raft": mindsTongue,
         "Metadata": mindsTongue,
         "Controller": mindsTongue.union(["Metadata", "Configuration"]),
@@ -30,18 +30,18 @@ enum FloorPlan {
         "Shares": mindsTongue.union(["Coordination", "Configuration"]),
         "ShareState": mindsTongue.union(["Coordination", "Configuration"]),
         "Security": mindsTongue.union(["Metadata", "Cryptography", "SASL"]),
-        // 3 hands
+        // Layer 3: I/O
         "LogStorage": hands.union(["Records", "Compression", "ProducerState"]),
         "Platform": hands.union(["CPlatform"]),
         "Networking": hands.union(["Platform", "CPlatform", "CTLS"]),
-        // 4 households
+        // Layer 4: applications
         "Broker": ports.union(languages).union(minds).union(["LogStorage"]),
         "Client": ports.union(languages),
         "Simulation": ports.union(languages).union(minds).union(["LogStorage", "Broker", "Client"]),
         "Tools": ports.union(languages).union([
             "LogStorage", "ProducerState", "Metadata", "Client", "Platform", "Networking",
         ]),
-        // 5 doors
+        // Layer 5: executables
         "martlet": ports.union([
             "Configuration", "Telemetry", "Broker", "Tools", "Platform", "Networking",
         ]),
@@ -53,7 +53,7 @@ enum FloorPlan {
     private static let words: Set<String> = ["Bytes", "Model"]
     private static let ports: Set<String> = ["Bytes", "Model", "Ports"]
     private static let hands: Set<String> = ["Bytes", "Model", "Ports"]
-    /// What a mind may speak: never messages of the wire, never ports, never telemetry.
+    /// The modules that every state machine may import. They exclude wire messages, `Ports` and `Telemetry`.
     private static let mindsTongue: Set<String> = ["Bytes", "Model", "InternalRecords"]
     private static let languages: Set<String> = [
         "Wire", "WireMessages", "InternalRecords", "Compression", "Records", "Patterns",
@@ -64,7 +64,7 @@ enum FloorPlan {
         "Transactions", "Shares", "ShareState", "Security",
     ]
 
-    /// Modules of the toolchain, and who may use them. The generator and its plugin run at build time only.
+    /// The toolchain modules and the modules that may import them. The generator and its plugin run only at build time.
     static let system: [String: Set<String>] = [
         "Synchronization": [
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "Broker", "Client",
@@ -75,13 +75,14 @@ enum FloorPlan {
         "Foundation": ["WireGeneratorPlugin"],
     ]
 
-    /// What tests of single rooms may use beyond that: semaphores where threads meet, a reader of JSON.
+    /// Additional toolchain modules for specific test targets, which need semaphores or a JSON parser.
     static let testSystem: [String: Set<String>] = [
         "Dispatch": ["PlatformTests", "NetworkingTests"],
         "FoundationEssentials": ["WireMessagesTests"],
     ]
 
-    /// Where `unsafe` may be written. Ports holds `LoopBound`, whose soundness is a loop's promise.
+    /// The modules that may use `unsafe`. `uncheckedRooms` adds `Ports` for `LoopBound`, whose safety relies on
+    /// confinement to one event loop.
     static let unsafeRooms: Set<String> = [
         "Bytes", "Compression", "Patterns", "Cryptography", "Platform", "Networking",
     ]

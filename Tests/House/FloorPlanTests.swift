@@ -1,10 +1,10 @@
 import Testing
 
-@Suite("The floor plan")
+@Suite("Module layering")
 struct FloorPlanTests {
     private let tree = SourceTree.shared
 
-    @Test func `lets imports point down only`() {
+    @Test func `every import is allowed by the module layering`() {
         for file in tree.sources {
             guard let allowed = FloorPlan.uses[file.room] else {
                 Issue.record("\(file.path): \(file.room) is not in the floor plan")
@@ -19,7 +19,7 @@ struct FloorPlanTests {
         }
     }
 
-    @Test func `keeps Foundation, Dispatch and the old test library out of tests too`() {
+    @Test func `tests do not import Foundation, Dispatch or XCTest unless allowlisted`() {
         for file in tree.tests {
             for module in imports(of: file) {
                 let isBanned = ["Foundation", "FoundationEssentials", "Dispatch", "XCTest"]
@@ -30,7 +30,7 @@ struct FloorPlanTests {
         }
     }
 
-    @Test func `gives every room a page of its own`() {
+    @Test func `every library module has a documentation page`() {
         for (room, files) in Dictionary(grouping: tree.sources, by: \.room) {
             guard files.contains(where: { $0.name != "Placeholder.swift" }),
                 FloorPlan.uses[room] != nil,
@@ -44,7 +44,7 @@ struct FloorPlanTests {
         }
     }
 
-    @Test func `has no top-level entry without a decision`() {
+    @Test func `the repository has only approved top-level entries`() {
         let known: Set<String> = [
             "Package.swift", "Sources", "Tests", "cluster-configs", "docker", "Makefile", "docs",
             "README.md", "LICENSE", "NOTICE", ".ci", ".swift-format", ".gitignore",
@@ -54,7 +54,7 @@ struct FloorPlanTests {
         #expect(found.subtracting(known).isEmpty)
     }
 
-    @Test func `is drawn in the manifest as it is here`() throws {
+    @Test func `dependencies in Package.swift follow the module layering`() throws {
         let manifest = try #require(tree.files.first { $0.path == "Package.swift" })
         let rooms = rooms(in: manifest)
         #expect(rooms.count > 15, "the manifest has a line for each room")
@@ -89,7 +89,7 @@ struct FloorPlanTests {
         ].contains(word)
     }
 
-    /// `room("Name", ["A", "B"]…)` of the manifest.
+    /// Returns the modules and their dependencies from the manifest's `room("Name", ["A", "B"]…)` calls.
     private func rooms(in manifest: SourceTree.File) -> [(String, Set<String>)] {
         let text = manifest.lines.joined(separator: " ")
         return text.split(separator: " room(").dropFirst().compactMap { piece in
@@ -97,7 +97,7 @@ struct FloorPlanTests {
             guard quoted.count > 1, let open = piece.firstIndex(of: "[") else {
                 return nil
             }
-            // `room("WireSchema")` has no list of its own: the next bracket belongs to somebody else.
+            // `room("WireSchema")` has no dependency list, so the next bracket belongs to another declaration.
             let head = piece[..<open]
             guard !head.contains(")"), let close = piece.firstIndex(of: "]") else { return nil }
             let isSecondArgument = head.trimmingSuffix(while: { $0 == " " }).hasSuffix(",")

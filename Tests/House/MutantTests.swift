@@ -1,13 +1,13 @@
 import Testing
 
-@Suite("The mutants")
+@Suite("Mutation test patches")
 struct MutantTests {
     private let tree = SourceTree.shared
     private var patches: [SourceTree.File] {
         tree.files.filter { $0.path.hasPrefix("Tests/Mutants/") && $0.path.hasSuffix(".patch") }
     }
 
-    @Test func `apply to the code as it is`() {
+    @Test func `every mutant patch applies to the current sources`() {
         #expect(patches.count >= 12)
         for patch in patches {
             for hunk in Hunk.all(in: patch) {
@@ -23,17 +23,17 @@ struct MutantTests {
     }
 
     @Test(arguments: ["Breaks: ", "Rule: ", "Caught by: "])
-    func `say what they break, which rule that is, and what finds them`(word: String) {
+    func `every mutant patch has Breaks, Rule and Caught by headers`(word: String) {
         for patch in patches {
             #expect(patch.lines.contains { $0.hasPrefix(word) }, "\(patch.path) lacks '\(word)'")
         }
     }
 }
 
-/// One change of a patch, with a line of what stands around it: what `Tests/Mutants/mutants.py` asks of the code.
+/// One hunk of a patch with one line of context, which `Tests/Mutants/mutants.py` must find in the source file.
 private struct Hunk {
     let path: String
-    /// The text that must be there.
+    /// The text that the source file must contain for the hunk to apply.
     let before: String
 
     static func all(in patch: SourceTree.File) -> [Hunk] {

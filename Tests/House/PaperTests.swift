@@ -1,10 +1,10 @@
 import Testing
 
-@Suite("The papers")
+@Suite("Documentation")
 struct PaperTests {
     private let tree = SourceTree.shared
 
-    @Test func `link only to what exists`() {
+    @Test func `every relative link in a Markdown file points to an existing path`() {
         for file in tree.files where file.path.hasSuffix(".md") {
             var isInBlock = false
             for (index, line) in file.lines.enumerated() {
@@ -20,7 +20,7 @@ struct PaperTests {
         }
     }
 
-    @Test func `that a project needs are there`() {
+    @Test func `all required project documents exist`() {
         for path in [
             "README.md", "LICENSE", "docs/ARCHITECTURE.md", "docs/CHANGELOG.md",
             "docs/CONTRIBUTING.md", "docs/configuration.md", "docs/differences-from-kafka.md",
@@ -31,7 +31,7 @@ struct PaperTests {
         }
     }
 
-    @Test func `tell of each feature once, whether it is served, and which test shows it`() throws {
+    @Test func `the feature table lists each feature once, with its status and its tests`() throws {
         let page = try #require(tree.files.first { $0.path == "docs/features.md" })
         var ids: Set<String> = []
         for (index, line) in page.lines.enumerated() where line.hasPrefix("| ") {

@@ -1,23 +1,23 @@
 import Testing
 
-@Suite("Sizes")
+@Suite("Size limits")
 struct SizeTests {
     private let tree = SourceTree.shared
     private static let fileMax = 500
     private static let functionMax = 70
     private static let columnsMax = 120
 
-    /// Tables may be long, for nobody reads them from top to bottom. Each says so at its top.
+    /// Files that are exempt from the length limit because they are lookup tables. Each states that in its header.
     private static let tables: Set<String> = ["Sources/Model/ErrorCode.swift"]
 
-    @Test func `of files stay below the wall`() {
+    @Test func `no Swift file exceeds 500 lines`() {
         for file in tree.swift where !Self.tables.contains(file.path) {
             #expect(
                 file.lines.count <= Self.fileMax + 1, "\(file.path) has \(file.lines.count) lines")
         }
     }
 
-    @Test func `of functions stay below the wall`() {
+    @Test func `no function exceeds 70 lines`() {
         for file in tree.swift {
             for (name, line, count) in functions(of: file) {
                 #expect(
@@ -26,8 +26,8 @@ struct SizeTests {
         }
     }
 
-    /// The formatter sees to the 100 columns of code; it leaves comments, long texts and names alone.
-    @Test func `of lines stay readable`() {
+    /// The formatter limits code to 100 columns, but it does not wrap comments, long strings or names.
+    @Test func `no line exceeds 120 columns`() {
         for file in tree.swift {
             for (index, line) in file.lines.enumerated()
             where !line.contains("func `") && line.utf8.count > Self.columnsMax
@@ -38,7 +38,7 @@ struct SizeTests {
         }
     }
 
-    /// Functions and initializers with their lines, by the indentation that the formatter guarantees.
+    /// Returns each function and initializer with its length. It relies on the formatter's consistent indentation.
     private func functions(of file: SourceTree.File) -> [(name: String, line: Int, count: Int)] {
         var found: [(String, Int, Int)] = []
         for (index, line) in file.lines.enumerated() {
@@ -53,7 +53,7 @@ struct SizeTests {
                     found.append((String(trimmed.prefix(60)), index + 1, end - index + 1))
                     break
                 }
-                // A requirement of a protocol has no body.
+                // A protocol requirement has no body.
                 let isShallow = !other.isEmpty && other.prefix { $0 == " " }.count < indent
                 let isNext = isFunction(other.drop { $0 == " " })
                 if isShallow || (isNext && other.prefix { $0 == " " }.count == indent) { break }

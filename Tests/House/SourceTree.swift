@@ -1,20 +1,21 @@
 import Glibc
 
-/// The project's files as the house rules see them: read once, in sorted order.
+/// The repository's files for the architecture tests, read once and sorted by path.
 struct SourceTree: Sendable {
     struct File: Sendable {
-        /// Below the project's top, as in `Sources/Raft/Quorum.swift`.
+        /// The path relative to the repository root, such as `Sources/Raft/Quorum.swift`.
         let path: String
         let text: String
         let lines: [Substring]
 
         var name: String { path.split(separator: "/").last.map(String.init) ?? path }
         var folders: [String] { path.split(separator: "/").dropLast().map(String.init) }
-        /// The second folder: `Raft` of `Sources/Raft/Quorum.swift`.
+        /// The module name, which is the second path component: `Raft` in `Sources/Raft/Quorum.swift`.
         var room: String { folders.count > 1 ? folders[1] : "" }
         var isSwift: Bool { path.hasSuffix(".swift") }
 
-        /// Lines, from 1, that hold `word` somewhere. Looks into the whole text first: most files have none.
+        /// Returns the lines that contain `word`, numbered from 1. It searches the whole text first, because most files
+        /// have no match.
         func lines(with word: String) -> [(number: Int, line: Substring)] {
             guard text.contains(word) else { return [] }
             return lines.enumerated().filter { $0.element.contains(word) }
@@ -25,7 +26,7 @@ struct SourceTree: Sendable {
 
     static let shared = SourceTree()
 
-    /// Absolute path of the project's top.
+    /// The absolute path of the repository root.
     let top: String
     let files: [File]
 
@@ -36,7 +37,7 @@ struct SourceTree: Sendable {
         self.files = files.sorted { $0.path < $1.path }
     }
 
-    /// Swift files of rooms and doors. What the house's own tests say about bans would break the bans.
+    /// All Swift files except the architecture tests, which must contain the banned patterns that they search for.
     var swift: [File] { files.filter { $0.isSwift && $0.room != "House" } }
     var sources: [File] { swift.filter { $0.path.hasPrefix("Sources/") } }
     var tests: [File] { swift.filter(\.isTest) }
@@ -56,7 +57,7 @@ struct SourceTree: Sendable {
         return unsafe fclose(file) == 0 && written == bytes.count
     }
 
-    /// Whether generated pages are to be written anew instead of compared.
+    /// Whether tests should rewrite the generated pages instead of comparing them.
     static var isRegenerating: Bool { unsafe getenv("MARTLET_REGENERATE") != nil }
 
     private static let readSuffixes = [
@@ -83,7 +84,7 @@ struct SourceTree: Sendable {
         }
     }
 
-    /// Names in a directory; none if it is no directory.
+    /// Returns the entry names of a directory, or an empty array if the path is not a directory.
     private static func entries(of directory: String) -> [String] {
         guard let handle = unsafe opendir(directory) else { return [] }
         defer { unsafe _ = closedir(handle) }
@@ -114,7 +115,7 @@ struct SourceTree: Sendable {
 }
 
 extension Substring {
-    /// The line without its comment and without what its string literals say.
+    /// The line without its comment and without the contents of string literals.
     var code: String {
         guard contains("/") || contains("\"") else { return String(self) }
         var result = ""

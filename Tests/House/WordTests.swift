@@ -1,6 +1,6 @@
 import Testing
 
-@Suite("Words")
+@Suite("Source conventions")
 struct WordTests {
     private let tree = SourceTree.shared
 
@@ -18,7 +18,7 @@ struct WordTests {
         }
     }
 
-    @Test func `that name nothing are no file's name`() {
+    @Test func `no file or directory has a generic name such as Utils or Helpers`() {
         let banned = ["Utils", "Util", "Helpers", "Helper", "Common", "Misc", "New", "Stuff"]
         for file in tree.swift {
             let parts = file.folders + [String(file.name.dropLast(".swift".count))]
@@ -33,7 +33,7 @@ struct WordTests {
         }
     }
 
-    @Test func `that crash or swallow stay out of the sources`() {
+    @Test func `sources do not force-try, force-cast, call fatalError or swallow errors`() {
         expectNone(
             of: ["try!", " as! ", " try? ", "(try? ", "fatalError("], in: tree.sources,
             "handle the error, or say by preconditionFailure why it cannot be",
@@ -41,7 +41,7 @@ struct WordTests {
         expectNone(of: ["catch {}", "catch { }"], in: tree.sources, "an error is answered")
     }
 
-    @Test func `of concurrency stay out of the data plane`() {
+    @Test func `server modules do not use Swift concurrency or Dispatch`() {
         let servers = FloorPlan.minds.union([
             "Bytes", "Model", "Ports", "Wire", "Records", "Compression", "Configuration",
             "Telemetry",
@@ -53,13 +53,13 @@ struct WordTests {
             "one loop owns a partition; loops exchange messages")
     }
 
-    @Test func `of waiting stay out of tests`() {
+    @Test func `tests do not sleep`() {
         expectNone(
             of: [" sleep(", "\tsleep(", "usleep(", "Task.sleep", ".sleep(for"], in: tree.tests,
             "a test waits for a condition, never for time")
     }
 
-    @Test func `of unsafety stay in their rooms`() {
+    @Test func `unsafe code appears only in approved modules`() {
         expectNone(
             of: ["unsafe "], in: tree.sources, "unsafe code has five rooms",
             except: { FloorPlan.unsafeRooms.contains($0.room) || $0.room == "wire-generator" })
@@ -75,7 +75,7 @@ struct WordTests {
         }
     }
 
-    @Test func `that promise work carry an issue's number`() {
+    @Test func `every TODO comment references an issue number`() {
         for file in tree.files where file.room != "House" {
             for word in ["TODO", "FIXME", "XXX", "HACK"] {
                 for (number, line) in file.lines(with: word) {
@@ -89,7 +89,7 @@ struct WordTests {
         }
     }
 
-    @Test func `of one machine are nowhere`() {
+    @Test func `no file contains a machine-specific absolute path`() {
         let places = ["/" + "work/", "/" + "home/", "/" + "root/", "/" + "Users/"]
         for file in tree.files where file.room != "House" {
             for place in places {
@@ -100,7 +100,7 @@ struct WordTests {
         }
     }
 
-    @Test func `that end strangers' processes are in no script`() {
+    @Test func `no script kills processes by name`() {
         for file in tree.files where !file.isSwift && !file.path.hasSuffix(".md") {
             for word in ["pkill", "killall"] {
                 for (number, _) in file.lines(with: word) {
@@ -110,7 +110,7 @@ struct WordTests {
         }
     }
 
-    @Test func `of a test make a sentence`() {
+    @Test func `every test name is a sentence in backticks`() {
         for file in tree.tests {
             for (number, line) in file.lines(with: "@Test") {
                 let next = number < file.lines.count ? file.lines[number] : ""
@@ -123,7 +123,7 @@ struct WordTests {
 }
 
 extension Substring {
-    /// Where `word` first stands.
+    /// Returns the range of the first occurrence of `word`.
     fileprivate func range(of word: String) -> Range<Substring.Index>? {
         var start = startIndex
         while start < endIndex {

@@ -9,14 +9,14 @@ import Testing
 
 @testable import LogStorage
 
-/// Compaction under random operations and crashes: nothing that is the newest of its key is lost, nothing else
-/// comes back, and offsets stay.
-@Suite("A compacted log against a dictionary")
+/// Model test of compaction under random operations and crashes. The latest record of each key must survive, no lost
+/// record may reappear, and offsets must not change.
+@Suite("Log compaction model")
 struct CleaningModelTests {
     struct World {
         var test: TestLog
         var random: PRNG
-        /// Everything ever written and not lost, by offset.
+        /// All records that were written and not lost in a crash, in offset order.
         var written: [KeyValue] = []
         var value = 0
 
@@ -51,7 +51,7 @@ struct CleaningModelTests {
             try test.append(records)
         }
 
-        /// A compaction, which may be left in the middle.
+        /// Runs a compaction, which may be abandoned midway.
         private mutating func clean() throws {
             var rules = CleaningRules()
             rules.ratioMin = 0
@@ -95,7 +95,9 @@ struct CleaningModelTests {
     }
 
     @Test(arguments: 0..<40)
-    func `loses no newest record`(seed: Int) throws {
+    func `compaction keeps the latest record of each key under random operations and crashes`(
+        seed: Int
+    ) throws {
         var configuration = LogConfiguration()
         configuration.segmentBytes = 600
         configuration.indexIntervalBytes = 100
@@ -107,10 +109,10 @@ struct CleaningModelTests {
     }
 }
 
-/// A process that dies, or a machine that loses its power, at each change of the disk that a compaction makes.
-@Suite("A compaction that is interrupted")
+/// Injects a process crash or a power failure at every disk operation of a compaction.
+@Suite("Crashes during log compaction")
 struct CleaningCrashTests {
-    /// What a reader of committed records finds of each key.
+    /// Returns the latest value of each key as a `read_committed` consumer sees it.
     private func newest(_ test: TestLog) throws -> [String: String?] {
         let aborted = try test.log.abortedTransactions(
             from: .zero, to: test.log.logEndOffset)
@@ -125,7 +127,7 @@ struct CleaningCrashTests {
         return found
     }
 
-    /// Three segments that become one, with transactions of two producers.
+    /// Builds a log with three segments that compaction merges into one, with transactions from two producers.
     private func written(
         seed: UInt64, _ order: MemoryFileSystem.NameOrder = .kept
     ) throws -> TestLog {
@@ -150,7 +152,7 @@ struct CleaningCrashTests {
         return test
     }
 
-    /// Whether the compaction came to its end before the step at which it should die.
+    /// Runs a compaction that crashes after `steps` disk operations. Returns true if it finished before the crash.
     private func isCleaned(_ test: inout TestLog, dyingAfter steps: Int) throws -> Bool {
         test.system.stepsUntilDeath = steps
         do {
@@ -168,7 +170,9 @@ struct CleaningCrashTests {
     }
 
     @Test(arguments: 0..<6)
-    func `leaves the old segments or the new one`(seed: Int) throws {
+    func `a crash during compaction leaves either the old segments or the compacted one`(seed: Int)
+        throws
+    {
         var whole = try written(seed: 1)
         let expected = try newest(whole)
         let before = try whole.log.abortedTransactions(from: .zero, to: 1000)
@@ -196,7 +200,9 @@ struct CleaningCrashTests {
     }
 
     @Test(arguments: 0..<3)
-    func `is dropped whole, whenever the start that drops it dies itself`(seed: Int) throws {
+    func `a second crash while recovering an interrupted compaction loses no records`(seed: Int)
+        throws
+    {
         let expected = try newest(written(seed: 1))
         for steps in stride(from: seed % 3, to: 60, by: 3) {
             for again in 0..<12 {
@@ -216,10 +222,10 @@ struct CleaningCrashTests {
         }
     }
 
-    /// Up to here nothing relies on the order in which names reach the disk.
+    /// The steps before the swap must not depend on the order in which directory changes reach the disk.
     @Test(arguments: 0..<10)
     func
-        `leaves the old segments or the new one's, whichever names are lost, until they are exchanged`(
+        `a crash before the segment swap loses no records, whichever unsynced renames are lost`(
             seed: Int
         ) throws
     {
@@ -243,7 +249,9 @@ struct CleaningCrashTests {
     }
 
     @Test(arguments: 0..<6)
-    func `never comes back after the log was cut`(seed: Int) throws {
+    func `a pending compacted segment does not reappear after a truncation and a crash`(seed: Int)
+        throws
+    {
         for steps in 0..<24 {
             var test = try written(seed: UInt64(seed * 100 + steps), .any)
             let need = try #require(try test.need(at: 2000))

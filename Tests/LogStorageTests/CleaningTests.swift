@@ -8,12 +8,12 @@ import Testing
 
 @testable import LogStorage
 
-/// What a cleaning may use in these tests.
+/// Returns the compaction resources that these tests use.
 func means(bytes: Int = 1 << 20) -> CleaningMeans {
     CleaningMeans(mapBytes: bytes, loadFactor: 0.9, secret: (1, 2))
 }
 
-/// A record of a compacted topic: nil as value is a tombstone.
+/// A record of a compacted topic. A nil value is a tombstone.
 struct KeyValue: Equatable {
     let offset: Offset
     let key: String
@@ -53,7 +53,7 @@ extension TestLog {
         _ = try log.append(&batch, epoch: 0, origin: .coordinator, now: Timestamp(time))
     }
 
-    /// Closes the active segment and takes a checkpoint, so that all before it may be compacted.
+    /// Rolls the active segment and takes a checkpoint, so that all earlier records can be compacted.
     mutating func close(epoch: LeaderEpoch = 0) throws {
         try log.roll(now: 1000)
         try append([("last", "x")], epoch: epoch)
@@ -70,7 +70,7 @@ extension TestLog {
             now: Timestamp(now))
     }
 
-    /// A whole compaction, if there is anything to compact.
+    /// Runs a compaction to completion. Returns nil if there is nothing to compact.
     @discardableResult
     mutating func clean(
         _ rules: CleaningRules = CleaningRules(), at now: Int64 = 2000, bytes: Int = 1 << 20
@@ -99,7 +99,7 @@ extension TestLog {
         }
     }
 
-    /// Everything in the log, as a client reads it.
+    /// Reads all data records in the log, as a consumer would.
     func contents() throws -> [KeyValue] {
         var offset = log.logStartOffset
         var found: [KeyValue] = []
@@ -127,10 +127,10 @@ extension TestLog {
     func headers() throws -> [RecordBatchHeader] { try readAll() }
 }
 
-@Suite("Compaction of a log")
+@Suite("Log compaction")
 struct CleaningTests {
     @Test(arguments: [CompressionCodec.none, .gzip, .snappy, .lz4, .zstd])
-    func `keeps the newest record of each key, at its offset, in every codec`(
+    func `compaction keeps the latest record of each key at its offset, for every codec`(
         codec: CompressionCodec
     ) throws {
         var test = try TestLog()
@@ -159,7 +159,7 @@ struct CleaningTests {
         #expect(try test.clean() == nil)
     }
 
-    @Test func `keeps a tombstone until its batch's horizon, which it gets when first cleaned`()
+    @Test func `compaction keeps a tombstone until the delete horizon set by its first compaction`()
         throws
     {
         var rules = CleaningRules()
@@ -182,7 +182,9 @@ struct CleaningTests {
         #expect(try test.contents().map(\.key) == ["b", "last", "last"])
     }
 
-    @Test func `takes records of aborted transactions, and their markers last`() throws {
+    @Test func `compaction removes aborted records first and their markers in a later round`()
+        throws
+    {
         var rules = CleaningRules()
         rules.deleteRetention = .milliseconds(500)
         var test = try TestLog()
@@ -192,14 +194,14 @@ struct CleaningTests {
         try test.end(2, isCommit: false)
         try test.append([("a", "aborted")], producer: 3, sequence: 0, transactional: true)
         try test.end(3, isCommit: false)
-        // Newer data of the producers, so that their old batches are not kept for the sequence.
+        // Append newer batches, so that the old ones are not retained for their sequence numbers.
         for producer in [1, 2, 3] as [ProducerID] {
             try test.append([("p\(producer.rawValue)", "x")], producer: producer, sequence: 1)
         }
         try test.close()
         try test.clean(rules, at: 2000)
         #expect(try test.contents().map(\.value) == ["kept", "x", "x", "x", "x"])
-        // The markers stay, and are told to readers, until nothing is left of what they end.
+        // The markers and their transaction index entries stay until no records of their transactions remain.
         func horizons() throws -> [Timestamp?] {
             try test.headers().filter(\.isControl).map(\.deleteHorizon)
         }
@@ -215,14 +217,16 @@ struct CleaningTests {
         #expect(try test.contents().first?.value == "kept")
     }
 
-    @Test func `keeps what an aborted transaction has not replaced, wherever its marker lies`()
+    @Test
+    func
+        `an aborted record does not supersede a value, even with its marker in the active segment`()
         throws
     {
         var test = try TestLog()
         try test.append([("a", "kept")])
         try test.append([("a", "aborted")], producer: 1, sequence: 0, transactional: true)
         try test.log.roll(now: 1000)
-        // In the segment that is not compacted.
+        // The marker goes into the active segment, which is not compacted.
         try test.end(1, isCommit: false)
         test.log.highWatermarkAdvanced(to: test.log.logEndOffset)
         try test.checkpoint()
@@ -232,7 +236,8 @@ struct CleaningTests {
         #expect(try test.log.abortedTransactions(from: 0, to: 3).count == 1)
     }
 
-    @Test func `takes older records of a producer, one of whose transactions was aborted before`()
+    @Test
+    func `compaction removes superseded records of a producer that aborted an earlier transaction`()
         throws
     {
         var test = try TestLog()
@@ -250,7 +255,7 @@ struct CleaningTests {
         #expect(try test.contents().filter { $0.key == "a" }.map(\.value) == ["3"])
     }
 
-    @Test func `leaves an open transaction, and all behind it, alone`() throws {
+    @Test func `compaction stops at the first offset of an open transaction`() throws {
         var test = try TestLog()
         try test.append([("a", "1")])
         try test.log.roll(now: 0)
@@ -264,7 +269,9 @@ struct CleaningTests {
         #expect(try test.need(at: 2000)?.end == 3)
     }
 
-    @Test func `keeps what an idempotent producer needs, without records if need be`() throws {
+    @Test func `compaction keeps the last batch of an idempotent producer as an empty batch`()
+        throws
+    {
         var test = try TestLog()
         try test.append([("a", "1")], producer: 7, sequence: 0)
         try test.append([("a", "2")])
@@ -279,8 +286,8 @@ struct CleaningTests {
         #expect(test.log.producers?.entry(7)?.lastSequence == 0)
     }
 
-    /// Else a replica that led before would keep what was never committed, if its next leader has copied this log.
-    @Test func `keeps where leader epochs begin`() throws {
+    /// Without this, a former leader would keep uncommitted records if the new leader had copied the compacted log.
+    @Test func `compaction preserves the start offset of each leader epoch`() throws {
         var test = try TestLog()
         for value in ["1", "2"] { try test.append([("a", value)]) }
         for value in ["3", "4", "5"] { try test.append([("a", value)], epoch: 1) }
@@ -294,7 +301,9 @@ struct CleaningTests {
         #expect(copy.endOffset(of: 0, logEndOffset: 6) == OffsetAndEpoch(offset: 2, epoch: 0))
     }
 
-    @Test func `empties segments that are no older for that, and joins them the next time`() throws
+    @Test
+    func `segments emptied by compaction do not expire early and are merged in the next round`()
+        throws
     {
         var configuration = LogConfiguration()
         configuration.segmentBytes = 100
@@ -311,12 +320,12 @@ struct CleaningTests {
         try test.clean()
         #expect(test.log.segmentCount < 5)
         #expect(test.log.logStartOffset == 0)
-        // Those in front of one that is due go with it.
+        // Empty segments are deleted together with the expired segment that follows them.
         #expect(try test.log.deleteOldSegments(highWatermark: 6, now: 16_000) != nil)
         #expect(test.log.logStartOffset > 2)
     }
 
-    @Test func `waits for the lag, and does not wait longer than allowed`() throws {
+    @Test func `compaction honours the minimum and maximum compaction lag`() throws {
         var rules = CleaningRules()
         rules.lagMin = .milliseconds(500)
         var test = try TestLog()
@@ -331,7 +340,9 @@ struct CleaningTests {
         #expect(try test.need(rules, at: 1500)?.isDue(rules) == true)
     }
 
-    @Test func `within little memory takes several rounds`() throws {
+    @Test func `compaction takes several rounds when the offset map is too small for all keys`()
+        throws
+    {
         var test = try TestLog()
         for value in 0..<4 {
             for block in 0..<10 {
@@ -352,9 +363,12 @@ struct CleaningTests {
         #expect(try test.contents().dropLast().allSatisfy { $0.value == "3" })
     }
 
-    @Test func `outlives the loss of all checkpoints to damage`() throws {
+    @Test
+    func `a compacted log with offset gaps is recovered intact when its checkpoints are corrupt`()
+        throws
+    {
         var test = try TestLog()
-        // The last records of the first segment go, so that offsets are missing before the second.
+        // Compaction removes the first segment's last records, which leaves an offset gap before the second.
         try test.append([("a", "1"), ("b", "1"), ("c", "1")])
         try test.append([("b", "2"), ("c", "2")])
         try test.log.roll(now: 0)
@@ -373,7 +387,9 @@ struct CleaningTests {
         #expect(try test.contents() == expected)
     }
 
-    @Test func `waits for the lag of records without a time by that of their file`() throws {
+    @Test func `the minimum compaction lag uses the file time when records have no timestamp`()
+        throws
+    {
         var rules = CleaningRules()
         rules.lagMin = .milliseconds(500)
         var test = try TestLog()
@@ -384,7 +400,7 @@ struct CleaningTests {
         #expect(try test.need(rules, at: 5500)?.end == 1)
     }
 
-    @Test func `fingerprints keys as SipHash's reference does`() {
+    @Test func `key fingerprints match the SipHash reference vectors`() {
         let secret = KeyFingerprint.Secret(
             first: 0x0706_0504_0302_0100, second: 0x0f0e_0d0c_0b0a_0908)
         let empty = KeyFingerprint(of: .empty, secret)

@@ -5,9 +5,10 @@ import Testing
 
 @testable import LogStorage
 
-@Suite("A compaction of what is damaged, cut or lost")
+@Suite("Log compaction with corruption, truncation and data loss")
 struct CleaningTroubleTests {
-    @Test func `ends when the log is cut`() throws {
+    @Test func `truncating the log closes a running compaction and removes its swap files`() throws
+    {
         var test = try TestLog()
         try test.append([("a", "1"), ("a", "2")])
         try test.close()
@@ -29,7 +30,7 @@ struct CleaningTroubleTests {
         #expect(try test.contents().map(\.key) == ["b"])
     }
 
-    @Test func `fails at a damaged batch and leaves the log as it was`() throws {
+    @Test func `compaction fails at a corrupt batch and removes its partial output`() throws {
         var test = try TestLog()
         try test.append([("a", "1"), ("a", "2")])
         try test.close()
@@ -43,15 +44,15 @@ struct CleaningTroubleTests {
         #expect(test.system.names(TestLog.directory).allSatisfy { !$0.hasSuffix(".cleaned") })
     }
 
-    /// They are not under its checksum.
-    @Test func `fails at a batch that tells another offset or epoch`() throws {
+    /// The CRC does not cover these fields.
+    @Test func `compaction fails at a batch with a corrupt base offset or leader epoch`() throws {
         var test = try TestLog()
         for value in 0..<4 { try test.append([("a", "\(value)"), ("b", "\(value)")]) }
         try test.close()
         let path = TestLog.directory + "/00000000000000000000.log"
         let whole = try #require(test.system.contents(path))
         let start = try test.headers()[0].sizeInBytes
-        // The highest bit of an epoch says that there was none.
+        // The epoch's sign bit is excluded, because a negative epoch means "no epoch".
         for bit in 0..<64 + 31 {
             let (byte, shift) = (bit < 64 ? 7 - bit / 8 : 15 - (bit - 64) / 8, bit % 8)
             var bytes = whole
@@ -64,8 +65,8 @@ struct CleaningTroubleTests {
         #expect(try test.contents().map(\.value) == ["3", "3", "x"])
     }
 
-    /// The loop that closes it must not stand still for the sync of a whole segment.
-    @Test func `can be closed while a step writes`() throws {
+    /// The event loop that closes the job must not block on the sync of a whole segment.
+    @Test func `a compaction job can be closed while one of its steps is syncing`() throws {
         var test = try TestLog()
         try test.append([("a", "1"), ("a", "2")])
         try test.close()
@@ -92,7 +93,8 @@ struct CleaningTroubleTests {
         #expect(names.allSatisfy { !$0.hasSuffix(".cleaned") && !$0.hasSuffix(".swap") })
     }
 
-    @Test func `does not count for what a log has lost`() throws {
+    @Test func `the cleaner offset is lowered to the log end offset when segments are lost`() throws
+    {
         var test = try TestLog()
         try test.append([("a", "1"), ("b", "1")])
         try test.log.roll(now: 0)

@@ -7,9 +7,9 @@ import Testing
 
 @testable import LogStorage
 
-@Suite("Damage in closed segments")
+@Suite("Detection and repair of corrupt segments")
 struct DamageTests {
-    /// Two segments of several batches each, all on the disk, and an open one.
+    /// Builds a checkpointed log with two sealed segments of several batches each, and an active segment.
     private func written() throws -> TestLog {
         var configuration = LogConfiguration()
         configuration.indexIntervalBytes = 100
@@ -28,7 +28,7 @@ struct DamageTests {
         return test
     }
 
-    /// Reads a segment whole; nil where nothing is wrong with it.
+    /// Scans a whole segment. Returns the scan and the corruption found, or nil if the segment is intact.
     private func damage(_ test: TestLog, from offset: Offset = .zero) throws
         -> (SegmentScan, SegmentScan.Damage?)
     {
@@ -54,7 +54,7 @@ struct DamageTests {
         for segment in test.log.segments { segment.release() }
     }
 
-    @Test func `does not keep readers from what lies before a broken header`() throws {
+    @Test func `batches before a corrupt batch header remain readable`() throws {
         var test = try written()
         try test.stopAndStart()
         let bytes = try #require(test.system.contents(path("log")))
@@ -64,7 +64,7 @@ struct DamageTests {
         #expect(slice.count == second)
     }
 
-    /// Repairs with what another log has.
+    /// Repairs the segment with batches from `other`. Returns true if the repair completed.
     private func repair(_ test: TestLog, _ scan: SegmentScan, from other: TestLog?) throws -> Bool {
         let job = try #require(try test.log.beginRepair(scan, now: 2000))
         while true {
@@ -92,13 +92,13 @@ struct DamageTests {
         }
     }
 
-    @Test func `is not found where there is none`() throws {
+    @Test func `a scan finds no corruption in intact segments`() throws {
         let test = try written()
         let (first, none) = try damage(test)
         #expect(none == nil)
         #expect(first.nextOffset == 10)
         #expect(try damage(test, from: first.nextOffset).1 == nil)
-        // The open segment, which nobody writes to.
+        // The idle active segment can be scanned too.
         let (open, damage) = try damage(test, from: 20)
         #expect(damage == nil)
         #expect(open.nextOffset == 21)
@@ -107,14 +107,16 @@ struct DamageTests {
         #expect(test.log.scan(from: 0, below: 9) == nil)
     }
 
-    @Test func `is not found below the start of the log, whose epochs are forgotten`() throws {
+    @Test func `a scan does not check leader epochs below the log start offset`() throws {
         let test = try written()
         try test.log.advanceLogStart(to: 14)
         #expect(try damage(test, from: 10).1 == nil)
     }
 
     @Test(arguments: ["log", "index", "timeindex"])
-    func `is found at every bit, and repaired from another replica`(kind: String) throws {
+    func `a flipped bit in any byte of a segment file is detected and repaired from a replica`(
+        kind: String
+    ) throws {
         let whole = try written()
         let expected = try #require(whole.system.contents(path("log")))
         let count = try #require(whole.system.contents(path(kind))).count
@@ -132,7 +134,7 @@ struct DamageTests {
         }
     }
 
-    @Test func `survives as it was where nobody has the records`() throws {
+    @Test func `a corrupt segment is left unchanged when no replica has the records`() throws {
         let whole = try written()
         var test = try written()
         try flip(3, of: 300, "log", test)
@@ -142,13 +144,13 @@ struct DamageTests {
         #expect(try repair(test, scan, from: nil) == false)
         #expect(test.system.contents(path("log")) == before)
         #expect(test.system.names(TestLog.directory).allSatisfy { !$0.hasSuffix(".cleaned") })
-        // It is repaired as soon as somebody has them.
+        // The repair succeeds once a replica has the records.
         #expect(try repair(test, scan, from: whole))
         try test.crashAndStart()
         #expect(try test.readAll() == whole.readAll())
     }
 
-    @Test func `is filled by a replica that has no more than what is damaged`() throws {
+    @Test func `a lagging replica can repair a segment if it has the corrupt range`() throws {
         let whole = try written()
         let test = try written()
         try flip(3, of: 150, "log", test)
@@ -165,7 +167,7 @@ struct DamageTests {
         #expect(try test.readAll() == whole.readAll())
     }
 
-    @Test func `is not filled with what was written under another leader`() throws {
+    @Test func `a repair rejects batches from a different leader epoch`() throws {
         let test = try written()
         try flip(3, of: 150, "log", test)
         var other = try TestLog()
@@ -184,8 +186,8 @@ struct DamageTests {
         try job.discard()
     }
 
-    /// Two replicas of a log, of which one was compacted until nothing told of a deleted key any more, nor of an
-    /// aborted transaction.
+    /// Builds two replicas of a log. One is compacted until no trace of a deleted key or an aborted transaction
+    /// remains.
     private func compacted() throws -> (test: TestLog, whole: TestLog) {
         var (test, whole) = (try TestLog(), try TestLog(seed: 2))
         func both(_ body: (inout TestLog) throws -> Void) throws {
@@ -215,14 +217,15 @@ struct DamageTests {
         return (test, whole)
     }
 
-    /// A replica that compacts later still has what was dropped here: values without their tombstones.
-    @Test func `in a compacted segment is filled with what was there, and with nothing else`()
+    /// A replica that compacts later still has removed values, which would reappear without their tombstones.
+    @Test func `repairing a compacted segment restores only the batches that it contained`()
         throws
     {
         let (test, whole) = try compacted()
         let before = try #require(test.system.contents(path("log")))
         let sizes = try test.headers().map(\.sizeInBytes)
-        // Two that went lie before the second. What hides where batches begin is left out: their lengths and formats.
+        // Two removed batches precede the second one. Length and magic bytes are skipped, because corrupting them hides
+        // the batch boundaries.
         let second = sizes[0] + 17..<sizes[0] + sizes[1]
         let third = sizes[0] + sizes[1]..<sizes[0] + sizes[1] + sizes[2]
         for byte in Array(second) + third
@@ -235,7 +238,8 @@ struct DamageTests {
         }
     }
 
-    @Test func `in a compacted segment stays where nobody can tell what was there`() throws {
+    @Test func `repairing a compacted segment fails when its batch boundaries are corrupt`() throws
+    {
         let (test, whole) = try compacted()
         let start = try test.headers()[0].sizeInBytes
         try flip(3, of: start + 10, "log", test)
@@ -243,7 +247,7 @@ struct DamageTests {
         #expect(throws: LogError.self) { try repair(test, scan, from: whole) }
     }
 
-    @Test func `is not filled by a replica that has compacted what is lost`() throws {
+    @Test func `a repair fails when the other replica has compacted the missing records`() throws {
         let (test, whole) = try compacted()
         let start = try whole.headers()[0].sizeInBytes
         try flip(3, of: start + 10, "log", whole)
@@ -251,7 +255,9 @@ struct DamageTests {
         #expect(throws: LogError.self) { try repair(whole, scan, from: test) }
     }
 
-    @Test func `is not repaired with damaged or with other records`() throws {
+    @Test func `a repair rejects corrupt or empty data from a replica and requests it again`()
+        throws
+    {
         let test = try written()
         try flip(3, of: 300, "log", test)
         let job = try #require(try test.log.beginRepair(damage(test).0, now: 2000))
@@ -271,7 +277,7 @@ struct DamageTests {
         try job.discard()
     }
 
-    /// Transactions of two producers, three of them aborted, in two closed segments.
+    /// Builds a log with two sealed segments that contain committed and aborted transactions of two producers.
     private func withTransactions() throws -> TestLog {
         var test = try TestLog()
         func data(_ producer: ProducerID, _ sequence: Int32) throws {
@@ -297,7 +303,7 @@ struct DamageTests {
         return test
     }
 
-    @Test func `in a transaction index is found by the batches, and the file is written anew`()
+    @Test func `a corrupt transaction index is detected and rebuilt from the batches`()
         throws
     {
         let test = try withTransactions()
@@ -327,14 +333,16 @@ struct DamageTests {
         #expect(try damage(test).1 == nil)
     }
 
-    @Test func `in a transaction index is found as far as its segment tells`() throws {
+    @Test func `a corrupt transaction index is repaired safely when a transaction spans segments`()
+        throws
+    {
         var test = try withTransactions()
         let second = TestLog.directory + "/00000000000000000008.txnindex"
         let whole = try #require(test.system.contents(second))
         let right = try entries(whole)
         #expect(right.map(\.firstOffset) == [7, 10])
         #expect(try damage(test, from: 8).1 == nil)
-        // While the node is down: what was in memory is gone.
+        // Corrupt the file across a restart, so that the in-memory entries are gone.
         for bit in 0..<whole.count * 8 {
             var bytes = whole
             bytes[bit / 8] ^= 1 << UInt8(bit % 8)
@@ -346,10 +354,10 @@ struct DamageTests {
             let mended = try entries(#require(test.system.contents(second)))
             #expect(mended.map(\.producerID) == right.map(\.producerID), "bit \(bit)")
             #expect(mended.map(\.lastOffset) == right.map(\.lastOffset), "bit \(bit)")
-            // Of a transaction that may have begun below nobody can tell where it did.
+            // The exact first offset is unknown for a transaction that may have started in an earlier segment.
             #expect(mended[0].firstOffset <= 8, "bit \(bit)")
             #expect(mended[1].firstOffset == 10 || mended[1].firstOffset < 8, "bit \(bit)")
-            // A reader looks further if it is too low.
+            // A last stable offset that is too low only makes a fetch search further.
             #expect(zip(mended, right).allSatisfy { $0.lastStableOffset <= $1.lastStableOffset })
         }
     }
@@ -359,7 +367,9 @@ struct DamageTests {
         return try (0..<bytes.count / 34).map { _ in try AbortedTransaction(from: &reader) }
     }
 
-    @Test func `is not seen where only the sums over the batches differ`() throws {
+    @Test func `digest comparison detects a replica whose batch has a different CRC or epoch`()
+        throws
+    {
         let (scan, _) = try damage(written())
         #expect(scan.marks.map(\.end) == [10])
         func walk(_ change: (inout RecordBatchHeader) -> Void) throws -> Range<Offset>? {
@@ -382,7 +392,7 @@ struct DamageTests {
         #expect(try walk { if $0.baseOffset == 0 { $0.partitionLeaderEpoch = 7 } } == 0..<10)
     }
 
-    /// A batch of two records for each of `offsets`, of which some lack the second.
+    /// Returns the header of a two-record batch for each of `offsets`. Those in `thinned` lack their second record.
     private func headers(
         at offsets: [Int64], thinned: Set<Int64> = [], withHorizon: Set<Int64> = []
     ) throws -> [RecordBatchHeader] {
@@ -405,7 +415,7 @@ struct DamageTests {
         }
     }
 
-    /// Marks after the batches at `ends`, as a scan makes them.
+    /// Builds digest marks after the batches at `ends`, as a scan would.
     private func marks(_ batches: [RecordBatchHeader], after ends: Set<Int64>) -> [DigestMark] {
         var (marks, digest, isWhole, next): ([DigestMark], _, _, _) = (
             [], BatchDigest(), true, Offset.zero
@@ -423,7 +433,7 @@ struct DamageTests {
         return marks
     }
 
-    @Test func `is not seen in what one of two replicas has compacted`() throws {
+    @Test func `digest comparison ignores ranges that either replica has compacted`() throws {
         let whole = try headers(at: [0, 2, 4, 6, 8, 10])
         let compacted = [
             try headers(at: [0, 2, 4, 6, 10]), try headers(at: [6, 8, 10]),
@@ -439,7 +449,10 @@ struct DamageTests {
         }
     }
 
-    @Test func `is seen in what neither of two replicas has compacted`() throws {
+    @Test
+    func `digest comparison detects a difference in a range that neither replica has compacted`()
+        throws
+    {
         let one = marks(try headers(at: [0, 4, 6, 8, 10]), after: [4, 8])
         var other = try headers(at: [2, 4, 6, 8, 10])
         other[3].crc ^= 1
@@ -448,7 +461,7 @@ struct DamageTests {
     }
 
     @Test
-    func `is looked for in a busy segment once that is closed and a checkpoint has passed it`()
+    func `an active segment with ongoing appends is scanned after a roll and a checkpoint`()
         throws
     {
         var test = try written()
@@ -466,7 +479,7 @@ struct DamageTests {
         #expect(test.log.scan(at: 20, below: test.log.logEndOffset)?.nextOffset == 22)
     }
 
-    @Test func `in the open segment closes it to be repaired`() throws {
+    @Test func `a corrupt active segment is rolled and then repaired`() throws {
         let whole = try written()
         let test = try written()
         let open = TestLog.directory + "/00000000000000000020.log"
@@ -482,7 +495,7 @@ struct DamageTests {
         #expect(try test.readAll() == whole.readAll())
     }
 
-    @Test func `of a segment that was cut meanwhile is not the log's`() throws {
+    @Test func `no repair starts for a segment that was truncated after its scan`() throws {
         let test = try written()
         let (scan, _) = try damage(test)
         #expect(test.log.holds(scan))

@@ -4,11 +4,12 @@ import Model
 import TestSupport
 import Testing
 
-@Suite("A log of which there is no other copy")
+@Suite("Recovery of a log that has no other copy")
 struct HoleTests {
     private let log = TestLog.directory + "/00000000000000000000.log"
 
-    /// Ten batches, one each second or hour, of which the last five may be in a segment of their own.
+    /// Builds a log of ten batches that are `apart` milliseconds apart. With `isRolled`, the last five are in a second
+    /// segment.
     private func makeTest(isRolled: Bool = false, apart: Int64 = 1000) throws -> TestLog {
         var configuration = LogConfiguration()
         configuration.isOnlyCopy = true
@@ -34,9 +35,12 @@ struct HoleTests {
         }
     }
 
-    /// Any bit, also of what no checksum covers. An epoch that is too high is noticed by the batch behind.
+    /// Corrupts each byte of a batch, including fields outside the CRC. A leader epoch that is too high is detected at
+    /// the next batch.
     @Test(arguments: [false, true])
-    func `is not opened if it is damaged in the middle`(isRolled: Bool) throws {
+    func `a log with no other copy fails to open if it is corrupt in the middle`(isRolled: Bool)
+        throws
+    {
         let test = try makeTest(isRolled: isRolled)
         let whole = test.system.contents(log)!
         let size = whole.count / (isRolled ? 5 : 10)
@@ -52,16 +56,18 @@ struct HoleTests {
         }
     }
 
-    @Test func `is not opened if a segment ends too early`() throws {
+    @Test func `a log with no other copy fails to open if a sealed segment is too short`() throws {
         let test = try makeTest(isRolled: true, apart: 3_600_000)
         let bytes = test.system.contents(log)!
         test.system.write(Array(bytes[..<(bytes.count / 5 * 4)]), to: log)
         #expect(hole(in: test)?.position == bytes.count / 5 * 4)
     }
 
-    /// Zeros are what a lost write leaves as well, but not of one that was long ago.
+    /// Zeros can be a lost write, but only if all the following batches were written within a short time.
     @Test(arguments: [1000, 3_600_000] as [Int64])
-    func `is cut where the newest writes did not all reach the disk`(apart: Int64) throws {
+    func `zeroed sectors are truncated as a torn write only if the later batches are recent`(
+        apart: Int64
+    ) throws {
         var test = try makeTest(apart: apart)
         var bytes = test.system.contents(log)!
         let size = bytes.count / 10
@@ -76,7 +82,7 @@ struct HoleTests {
         #expect(test.log.opening.bytesCutOff == size * 7)
     }
 
-    @Test func `is cut behind its last whole batch`() throws {
+    @Test func `a log with no other copy is truncated if only its last batch is corrupt`() throws {
         var test = try makeTest()
         var bytes = test.system.contents(log)!
         bytes[bytes.count - 1] ^= 1
@@ -85,8 +91,10 @@ struct HoleTests {
         #expect(test.log.logEndOffset == 9)
     }
 
-    /// Sectors of what was not synced are lost in any choice.
-    @Test func `is opened after any loss of power`() throws {
+    /// A power failure can lose any subset of the unsynced sectors.
+    @Test func `a log with no other copy opens after losing any subset of its unsynced sectors`()
+        throws
+    {
         for seed in 1...200 as ClosedRange<UInt64> {
             var test = try makeTest()
             var bytes = test.system.contents(log)!

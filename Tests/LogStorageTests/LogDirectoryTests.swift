@@ -5,7 +5,7 @@ import Ports
 import TestSupport
 import Testing
 
-@Suite("A log directory")
+@Suite("LogDirectory")
 struct LogDirectoryTests {
     func makeSystem() throws -> MemoryFileSystem {
         let system = MemoryFileSystem()
@@ -17,7 +17,7 @@ struct LogDirectoryTests {
         system.contents("/data/" + name).map { String(decoding: $0, as: UTF8.self) }
     }
 
-    @Test func `is used by one process at a time`() throws {
+    @Test func `a log directory can be locked by only one process at a time`() throws {
         let system = try makeSystem()
         let directory = try LogDirectory("/data", on: system)
         do {
@@ -30,7 +30,7 @@ struct LogDirectoryTests {
         _ = try LogDirectory("/data", on: system)
     }
 
-    @Test func `knows when it was removed or unmounted`() throws {
+    @Test func `checkPresent throws after the log directory is removed or unmounted`() throws {
         let system = try makeSystem()
         let directory = try LogDirectory("/data", on: system)
         #expect(throws: FileError.self) { try directory.checkPresent() }
@@ -43,7 +43,9 @@ struct LogDirectoryTests {
         #expect(throws: FileError.self) { try directory.checkPresent() }
     }
 
-    @Test func `knows its logs by their names`() throws {
+    @Test func `subdirectories are classified by name as live, deleted, future or ignored logs`()
+        throws
+    {
         let system = try makeSystem()
         let id = UUID(high: 1, low: 2)
         let partition = TopicPartition("a-b.c", 12)
@@ -61,14 +63,14 @@ struct LogDirectoryTests {
         #expect(contents.cleanShutdown == nil)
     }
 
-    @Test func `cuts the name of a deleted log to what a file system takes`() {
+    @Test func `the directory name of a deleted log is shortened to 255 bytes`() {
         let long = TopicPartition(Identifier(String(repeating: "t", count: 249)), 2_147_483_647)
         let name = LogDirectoryName.deleted(long, UUID(high: .max, low: .max))
         #expect(name.utf8.count == 255)
         #expect(name.hasSuffix("-2147483647.\(String(repeating: "f", count: 32))-delete"))
     }
 
-    @Test func `keeps its checkpoints as text, sorted`() throws {
+    @Test func `offset checkpoints are written as sorted text and read back`() throws {
         let system = try makeSystem()
         let directory = try LogDirectory("/data", on: system)
         let offsets: [TopicPartition: Offset] = [
@@ -91,7 +93,7 @@ struct LogDirectoryTests {
         #expect(contents.faults.isEmpty)
     }
 
-    @Test func `counts a damaged checkpoint as empty and says so`() throws {
+    @Test func `a corrupt checkpoint file is reported and treated as empty`() throws {
         for damage in ["", "1\n0\n", "0\nx\n", "0\n2\na 0 1\n", "0\n1\na 0\n", "0\n1\na 0 -5\n"] {
             let system = try makeSystem()
             system.write(Array(damage.utf8), to: "/data/recovery-point-offset-checkpoint")
@@ -103,7 +105,9 @@ struct LogDirectoryTests {
         }
     }
 
-    @Test func `finds every flipped bit of a checkpoint, and takes one of Kafka's at its word`()
+    @Test
+    func
+        `every flipped bit in a checkpoint is detected, and Kafka's unchecksummed file is accepted`()
         throws
     {
         let system = try makeSystem()
@@ -127,7 +131,7 @@ struct LogDirectoryTests {
         #expect(try directory.takeContents().logStarts == offsets)
     }
 
-    @Test func `knows whether Kafka has used it last`() throws {
+    @Test func `a checkpoint without a checksum shows that Kafka last used the directory`() throws {
         let system = try makeSystem()
         let directory = try LogDirectory("/data", on: system)
         #expect(try !directory.takeContents().wasKafkas)
@@ -142,7 +146,9 @@ struct LogDirectoryTests {
         #expect(try !directory.takeContents().wasKafkas)
     }
 
-    @Test func `misses logs that had records and were not deleted`() throws {
+    @Test func `a checkpointed log that is absent and was not deleted is reported as missing`()
+        throws
+    {
         let system = try makeSystem()
         let directory = try LogDirectory("/data", on: system)
         let names = ["there", "gone.1", "gone.2", "deleted.1", String(repeating: "d", count: 249)]
@@ -161,12 +167,12 @@ struct LogDirectoryTests {
         let contents = try directory.takeContents()
         #expect(contents.missing(from: [names[0]]) == [names[1], names[2]])
         #expect(contents.missing(from: [names[0], names[2]]) == [names[1]], "it was moved")
-        // Kafka leaves this file as it is when the last log has left the directory.
+        // Kafka leaves this file stale after the last log is removed from the directory.
         system.write(Array("0\n1\ngone.1 3 9\n".utf8), to: "/data/replication-offset-checkpoint")
         #expect(try directory.takeContents().missing(from: [names[0]]) == [names[2]])
     }
 
-    @Test func `tells an orderly stop once`() throws {
+    @Test func `the clean shutdown marker is removed when it is read at startup`() throws {
         let system = try makeSystem()
         let directory = try LogDirectory("/data", on: system)
         try directory.markCleanShutdown(brokerEpoch: 77)
@@ -177,7 +183,7 @@ struct LogDirectoryTests {
         #expect(try directory.takeContents().cleanShutdown?.brokerEpoch == BrokerEpoch.none)
     }
 
-    @Test func `says whose it is`() throws {
+    @Test func `meta.properties round-trips and detects a wrong cluster id or node id`() throws {
         let system = try makeSystem()
         #expect(try MetaProperties.read(in: "/data", on: system) == nil)
         let directoryID = DirectoryID(UUID(high: 5, low: 6))
@@ -206,7 +212,9 @@ struct LogDirectoryTests {
                 .contains("node 3, not to node 4"))
     }
 
-    @Test func `reads properties as Java writes them, and refuses what is none`() throws {
+    @Test func `meta.properties is parsed with Java's syntax, and invalid contents are rejected`()
+        throws
+    {
         let system = try makeSystem()
         let text =
             "#\n! note\n\n version : 1\ncluster.id = a\\=b\\u0041\\\n   c\nnode.id 7\nother=x\n"

@@ -7,9 +7,11 @@ import Records
 import TestSupport
 import Testing
 
-@Suite("Appending to a partition log")
+@Suite("PartitionLog appends")
 struct PartitionLogAppendingTests {
-    @Test func `stamps offsets and epoch, and keeps the checksum`() throws {
+    @Test func `a leader append assigns offsets and the leader epoch and keeps the CRC valid`()
+        throws
+    {
         var test = try TestLog()
         try test.append([1, 2])
         var batch = makeBatch([3, 4, 5], time: 77)
@@ -28,7 +30,7 @@ struct PartitionLogAppendingTests {
         }
     }
 
-    @Test func `from a leader refuses what does not continue the log, and writes none of it`()
+    @Test func `a follower append with out-of-order or corrupt batches writes nothing`()
         throws
     {
         var test = try TestLog()
@@ -52,7 +54,7 @@ struct PartitionLogAppendingTests {
         #expect(try test.readAll().count == 1)
     }
 
-    @Test func `to an empty log that begins inside a batch takes the batch whole`() throws {
+    @Test func `an empty log accepts a whole batch that contains its log start offset`() throws {
         let test = try TestLog()
         try test.log.truncateFully(andStartAt: 5, now: 0)
         let batch = makeBatch([1, 2, 3], at: 4, epoch: 1)
@@ -63,7 +65,7 @@ struct PartitionLogAppendingTests {
         #expect(slice.count == batch.sizeInBytes)
     }
 
-    @Test func `knows an epoch that has written nothing, until it is cut away`() throws {
+    @Test func `a leader epoch without records is tracked until a truncation or restart`() throws {
         var test = try TestLog()
         try test.append([1], epoch: 3)
         try test.log.beginEpoch(5)
@@ -81,7 +83,7 @@ struct PartitionLogAppendingTests {
         #expect(test.log.latestEpoch == 4)
     }
 
-    @Test func `to a full disk fails, and goes on when there is room`() throws {
+    @Test func `an append fails on a full disk and succeeds once space is available`() throws {
         var test = try TestLog()
         try test.append([1])
         test.system.writesUntilFull = 0
@@ -94,9 +96,11 @@ struct PartitionLogAppendingTests {
         #expect(try test.readAll().count == 2)
     }
 
-    /// What it was to make durable may be lost, and the next sync succeed.
+    /// The unsynced data may be lost even though the next sync succeeds.
     @Test(arguments: ["sync", "syncDirectory"])
-    func `takes no sync that found no room for a full disk`(operation: String) throws {
+    func `a sync that fails for lack of space is not reported as a retriable full disk`(
+        operation: String
+    ) throws {
         var test = try TestLog()
         for value in 0..<3 { try test.append([value]) }
         try test.log.truncate(to: 2, now: 0)
@@ -124,13 +128,13 @@ struct PartitionLogAppendingTests {
         _ = try test.log.append(&batch, epoch: 0, origin: .coordinator, now: 0)
     }
 
-    @Test func `knows nothing of a producer's batch that the disk has refused`() throws {
+    @Test func `a failed append does not change the producer state`() throws {
         var test = try TestLog()
         _ = try send(&test, 0)
         test.system.writesUntilFull = 0
         for _ in 0..<2 { #expect(throws: LogError.self) { try send(&test, 1) } }
         test.system.writesUntilFull = .max
-        // What came behind it finds the gap, and the batch itself is new.
+        // The following batch is rejected as a sequence gap, and the failed batch is not a duplicate.
         #expect(throws: LogError.producer(.outOfOrderSequence(last: 0, received: 2))) {
             try send(&test, 2)
         }
@@ -143,7 +147,9 @@ struct PartitionLogAppendingTests {
         #expect(test.log.logEndOffset == 3)
     }
 
-    @Test func `knows a repeated batch, a gap and a fenced producer across restarts`() throws {
+    @Test func `duplicates, sequence gaps and fenced producers are detected across restarts`()
+        throws
+    {
         var test = try TestLog()
         _ = try send(&test, 0)
         _ = try send(&test, 1)
@@ -170,7 +176,9 @@ struct PartitionLogAppendingTests {
         }
     }
 
-    @Test func `keeps aborted transactions and the last stable offset`() throws {
+    @Test func `the log tracks aborted transactions and the last stable offset across restarts`()
+        throws
+    {
         var test = try TestLog()
         _ = try send(&test, 0, transactional: true)
         #expect(test.log.lastStableOffset(highWatermark: 1) == 0)
@@ -205,7 +213,7 @@ struct PartitionLogAppendingTests {
         #expect(test.log.firstUnstableOffset == 4)
     }
 
-    @Test func `without producers writes no snapshots, as the quorum's log`() throws {
+    @Test func `a log that does not track producers writes no producer snapshots`() throws {
         var configuration = LogConfiguration()
         configuration.tracksProducers = false
         var test = try TestLog(configuration)

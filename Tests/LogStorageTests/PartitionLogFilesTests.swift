@@ -7,9 +7,9 @@ import Testing
 
 @testable import LogStorage
 
-@Suite("The files of a partition log")
+@Suite("PartitionLog files")
 struct PartitionLogFilesTests {
-    /// The lines of a checkpoint without the blanks at their end, which Kafka passes over too.
+    /// Returns the lines of a checkpoint file without trailing whitespace, which Kafka also ignores.
     func rows(_ test: TestLog, _ name: String) -> [String]? {
         text(test, name)?.split(separator: "\n").map { line in
             String(
@@ -27,7 +27,9 @@ struct PartitionLogFilesTests {
         test.system.contents(TestLog.directory + "/" + name)
     }
 
-    @Test func `are let go of where nobody writes, and opened again by the next who does`() throws {
+    @Test func `an idle log releases its file descriptors and reopens them on the next append`()
+        throws
+    {
         var test = try TestLog()
         try test.append([1])
         try test.log.flush()
@@ -44,7 +46,7 @@ struct PartitionLogFilesTests {
         #expect(test.log.logEndOffset == 2)
     }
 
-    @Test func `do not exist before the first append`() throws {
+    @Test func `a log creates no files before its first append`() throws {
         var test = try TestLog()
         #expect(test.log.prepareFlush() == nil)
         #expect(try test.log.prepareCheckpoint() == nil)
@@ -58,7 +60,7 @@ struct PartitionLogFilesTests {
         #expect(test.system.exists(TestLog.directory))
     }
 
-    @Test func `are not made in a log directory that was removed`() throws {
+    @Test func `an append fails instead of recreating a removed log directory`() throws {
         var test = try TestLog()
         try test.system.removeTree("/data")
         #expect {
@@ -71,7 +73,7 @@ struct PartitionLogFilesTests {
         #expect(test.log.logEndOffset == 0)
     }
 
-    @Test func `are named and filled as Kafka's are`() throws {
+    @Test func `log file names and contents match Kafka's formats`() throws {
         var configuration = LogConfiguration()
         configuration.indexIntervalBytes = 0
         var test = try TestLog(configuration)
@@ -105,7 +107,7 @@ struct PartitionLogFilesTests {
         .directory("/data"),
     ]
 
-    @Test func `are synced with their directory by the first commit, and not again`() throws {
+    @Test func `only the first commit syncs partition.metadata and the directories`() throws {
         var test = try TestLog()
         try test.append([1])
         let ticket = try #require(test.log.prepareFlush())
@@ -125,8 +127,11 @@ struct PartitionLogFilesTests {
         #expect(rows(test, "leader-epoch-checkpoint") == ["0", "1", "0 0"])
     }
 
-    /// The process was killed before the first commit: the next one must make durable whose the log is, too.
-    @Test func `are synced by the first commit after a kill`() throws {
+    /// The process was killed before its first commit, so the next commit must also sync the topic id.
+    @Test
+    func `the first commit after a process crash syncs partition.metadata and the directories`()
+        throws
+    {
         var test = try TestLog()
         try test.append([1])
         try test.crashAndStart(keepEverything: true)
@@ -137,7 +142,7 @@ struct PartitionLogFilesTests {
         #expect(test.log.prepareFlush() == nil)
     }
 
-    @Test func `of another life of the topic are refused`() throws {
+    @Test func `opening a log with a different topic id throws topicIDMismatch`() throws {
         var test = try TestLog()
         try test.append([1])
         try test.log.close()
@@ -152,8 +157,11 @@ struct PartitionLogFilesTests {
         }
     }
 
-    /// The power failed before `partition.metadata` was durable, and the topic is deleted and made anew.
-    @Test func `that do not say whose they are belong to who opens them first`() throws {
+    /// The power failed before `partition.metadata` was durable, and the topic is later deleted and recreated.
+    @Test
+    func `a log without partition.metadata adopts the topic id with which it is first opened`()
+        throws
+    {
         var test = try TestLog()
         try test.append([1])
         try test.log.close()
@@ -172,7 +180,7 @@ struct PartitionLogFilesTests {
         }
     }
 
-    @Test func `roll by size, by age of their records, and where offsets no longer fit`() throws {
+    @Test func `a segment rolls on size, on record age, and on relative offset overflow`() throws {
         var configuration = LogConfiguration()
         configuration.segmentBytes = 250
         configuration.segmentAge = .seconds(10)
@@ -191,7 +199,7 @@ struct PartitionLogFilesTests {
         #expect(test.log.logEndOffset == 4, "a gap between segments is a loss, without compaction")
     }
 
-    @Test func `take a batch larger than a segment alone`() throws {
+    @Test func `a batch larger than segment.bytes gets a segment of its own`() throws {
         var configuration = LogConfiguration()
         configuration.segmentBytes = 200
         var test = try TestLog(configuration)
@@ -203,7 +211,7 @@ struct PartitionLogFilesTests {
         #expect(slice.isEmpty)
     }
 
-    @Test func `outlive their name while a reader holds them`() throws {
+    @Test func `a slice stays readable after its segment is deleted`() throws {
         var test = try TestLog()
         try test.append([1])
         try test.log.roll(now: 0)
@@ -222,7 +230,7 @@ struct PartitionLogFilesTests {
         }
     }
 
-    /// A log of two segments, the first of which is to go.
+    /// Builds a log with two segments and starts to delete the first.
     private func removeFirst() throws -> (TestLog, SegmentRemoval) {
         var test = try TestLog()
         try test.append([1])
@@ -233,7 +241,9 @@ struct PartitionLogFilesTests {
         return (test, removal)
     }
 
-    @Test func `go at once where the disk has no room for another name`() throws {
+    @Test func `a deleted segment is removed immediately if the disk is too full to rename it`()
+        throws
+    {
         let (test, removal) = try removeFirst()
         let old = "00000000000000000000"
         #expect(test.system.names(TestLog.directory).contains { $0.hasPrefix(old) })
@@ -243,11 +253,13 @@ struct PartitionLogFilesTests {
         try removal.perform(on: test.system)
     }
 
-    @Test func `are renamed before others of their names are made`() throws {
+    @Test func `a deleted segment is renamed before a new segment with the same name is created`()
+        throws
+    {
         let (made, removal) = try removeFirst()
         var test = made
         #expect(test.system.names(TestLog.directory).allSatisfy { !$0.hasSuffix(".deleted") })
-        // The log begins anew where the old segment began.
+        // Restart the log at the base offset of the deleted segment.
         try test.log.truncateFully(andStartAt: 0, now: 0)
         try test.append([3])
         try removal.perform(on: test.system)
@@ -256,7 +268,7 @@ struct PartitionLogFilesTests {
         #expect(try test.readAll().map(\.baseOffset) == [0])
     }
 
-    @Test func `keep no loop waiting while what they alone told is synced`() throws {
+    @Test func `isRenamed does not block while a segment removal is syncing`() throws {
         let (test, removal) = try removeFirst()
         let syncs = test.system.syncs
         var asked = 0
@@ -269,7 +281,7 @@ struct PartitionLogFilesTests {
         #expect(removal.isRenamed)
     }
 
-    @Test func `wait for no sync when the whole log goes`() throws {
+    @Test func `deleting a whole log skips the syncs of pending segment removals`() throws {
         let (test, removal) = try removeFirst()
         let syncs = test.system.syncs
         _ = try test.log.renameForDeletion(UUID(high: 1, low: 2))
@@ -277,7 +289,7 @@ struct PartitionLogFilesTests {
         #expect(test.system.syncs == syncs)
     }
 
-    @Test func `go when they are too old or too many`() throws {
+    @Test func `segments are deleted when they exceed retention.ms or retention.bytes`() throws {
         var configuration = LogConfiguration()
         configuration.retentionAge = .seconds(10)
         var test = try TestLog(configuration)
@@ -300,7 +312,7 @@ struct PartitionLogFilesTests {
         #expect(try test.readAll().map(\.baseOffset) == [3])
     }
 
-    @Test func `go from a full disk that has no room for another`() throws {
+    @Test func `retention deletes sealed segments when the disk is too full to roll`() throws {
         var configuration = LogConfiguration()
         configuration.retentionBytes = 0
         var test = try TestLog(configuration)
@@ -318,7 +330,7 @@ struct PartitionLogFilesTests {
         #expect(test.log.logStartOffset == 2)
     }
 
-    @Test func `go by the time of their last write where records have none`() throws {
+    @Test func `retention uses the file modification time when records have no timestamp`() throws {
         var configuration = LogConfiguration()
         configuration.retentionAge = .seconds(10)
         var test = try TestLog(configuration)
@@ -329,7 +341,9 @@ struct PartitionLogFilesTests {
         #expect(test.log.logStartOffset == 1)
     }
 
-    @Test func `move aside as a whole when the log is deleted`() throws {
+    @Test func `deleting a log renames its directory with the -delete suffix and closes the log`()
+        throws
+    {
         var test = try TestLog()
         try test.append([1])
         let path = try test.log.renameForDeletion(UUID(high: 1, low: 0xab))

@@ -6,15 +6,15 @@ import Records
 import TestSupport
 import Testing
 
-/// A log against a list of batches, under random operations, crashes and full disks.
-@Suite("A partition log against an array")
+/// Model test that compares a log with an array of batches under random operations, crashes and full disks.
+@Suite("PartitionLog model")
 struct PartitionLogModelTests {
     struct World {
         var test: TestLog
         var random: PRNG
-        /// What the log holds.
+        /// The batches that the log is expected to contain.
         var batches: [RecordBatchHeader] = []
-        /// What it held before truncations that may not be on the disk yet.
+        /// The log's contents before each truncation that may not be durable yet.
         var earlier: [[RecordBatchHeader]] = []
         var epoch: LeaderEpoch = 0
         var tickets: [FlushTicket] = []
@@ -105,7 +105,7 @@ struct PartitionLogModelTests {
             try test.log.truncate(to: to, now: Timestamp(1000))
             batches.removeAll { $0.lastOffset >= to }
             if let end = batches.last?.nextOffset, end < to, to == test.log.logEndOffset {
-                // The array has no notion of an end beyond its last batch; the log has none either.
+                // Like the array, the log must end exactly after its last batch.
                 Issue.record("a log end inside a batch that was removed")
             }
             epoch = epoch.next
@@ -136,12 +136,11 @@ struct PartitionLogModelTests {
             let promised = keepEverything ? end : test.log.durableOffset
             try test.crashAndStart(keepEverything: keepEverything)
             try settle(atLeast: promised)
-            // A killed process has not synced its cuts; after a power cut what is there is there.
+            // After a process crash, truncations are still unsynced. After a power failure, the state is final.
             if !keepEverything { earlier = [] }
         }
 
-        /// What is there after a start must be a prefix of what was written, and hold what was
-        /// promised.
+        /// Checks that the recovered log is a prefix of what was written, and reaches the durable offset `promised`.
         mutating func settle(atLeast promised: Offset) throws {
             let found = try test.readAll()
             #expect(test.log.logStartOffset == 0)
@@ -170,7 +169,9 @@ struct PartitionLogModelTests {
     }
 
     @Test(arguments: 0..<60)
-    func `keeps what it promised, and nothing that was not written`(seed: Int) throws {
+    func `after random operations and crashes the log has all durable batches and no others`(
+        seed: Int
+    ) throws {
         var configuration = LogConfiguration()
         configuration.segmentBytes = 3000
         configuration.indexIntervalBytes = 200

@@ -6,7 +6,7 @@ import Records
 import TestSupport
 import Testing
 
-@Suite("Reading a partition log")
+@Suite("PartitionLog reads")
 struct PartitionLogReadingTests {
     func makeTest(batches: Int = 50) throws -> TestLog {
         var configuration = LogConfiguration()
@@ -16,7 +16,7 @@ struct PartitionLogReadingTests {
         return test
     }
 
-    @Test func `goes on where it stopped without searching`() throws {
+    @Test func `sequential reads need only a few disk calls each`() throws {
         let test = try makeTest(batches: 2000)
         var offset: Offset = 0
         var calls: [Int] = []
@@ -28,14 +28,13 @@ struct PartitionLogReadingTests {
             var batches = RecordBatchSequence(try slice.load())
             while let batch = try batches.next() { offset = batch.nextOffset }
         }
-        // One small read finds where the answer is cut; now and then the file of the index is read
-        // for that.
+        // One small read finds the end of the response. Occasionally the index file is read too.
         #expect(calls.count > 20)
         #expect(calls.dropLast().allSatisfy { $0 <= 6 })
         #expect(calls.reduce(0, +) < 2 * calls.count)
     }
 
-    @Test func `does not look for what was cut off`() throws {
+    @Test func `reads after a truncation do not use stale cached positions`() throws {
         var test = try makeTest(batches: 2000)
         #expect(try test.readAll(maxBytes: 10_000).count == 2000)
         try test.log.truncate(to: 700, now: 1000)
@@ -44,7 +43,7 @@ struct PartitionLogReadingTests {
         #expect(found.map(\.baseOffset) == (0..<2700).map { Offset($0) })
     }
 
-    @Test func `at the tail costs no call to the disk`() throws {
+    @Test func `a read near the log end makes no disk calls`() throws {
         let test = try makeTest()
         let before = test.system.calls
         for offset in 1..<Int64(49) {
@@ -55,7 +54,9 @@ struct PartitionLogReadingTests {
         #expect(test.system.calls == before)
     }
 
-    @Test func `gives whole batches within the limit, the first one always`() throws {
+    @Test func `a read returns whole batches within maxBytes, and at least one with minOneBatch`()
+        throws
+    {
         let test = try makeTest()
         let size = try test.log.read(from: 0, upTo: 1, maxBytes: 1, minOneBatch: true).count
         for limit in [0, size - 1, size, size + 1, 3 * size, 17 * size + 5] {
@@ -71,7 +72,7 @@ struct PartitionLogReadingTests {
         #expect(try test.log.bytes(from: 10, upTo: 20) == Int64(10 * size))
     }
 
-    @Test func `leaves out a batch that the bound divides`() throws {
+    @Test func `a read excludes a batch that spans the upper bound`() throws {
         var test = try TestLog()
         try test.append([1, 2, 3])
         try test.append([4, 5, 6])
@@ -85,7 +86,7 @@ struct PartitionLogReadingTests {
         #expect(try second.next()?.baseOffset == 3)
     }
 
-    @Test func `skips the gaps that compaction leaves`() throws {
+    @Test func `a read skips offset gaps left by compaction`() throws {
         let test = try TestLog()
         for base in [3, 10, 20] as [Int64] {
             let batch = makeBatch([1], at: Offset(base), epoch: 0)
@@ -99,7 +100,7 @@ struct PartitionLogReadingTests {
         }
     }
 
-    @Test func `finds the first record at or after a time`() throws {
+    @Test func `a timestamp lookup finds the first record at or after the target time`() throws {
         var configuration = LogConfiguration()
         configuration.indexIntervalBytes = 100
         var test = try TestLog(configuration)
@@ -123,7 +124,7 @@ struct PartitionLogReadingTests {
         #expect(try test.log.lookUp(0)?.offset == 5)
     }
 
-    @Test func `tells epochs' ends as KIP-279 asks`() throws {
+    @Test func `the leader epoch cache returns end offsets as KIP-279 specifies`() throws {
         var cache = LeaderEpochCache()
         #expect(cache.endOffset(of: 0, logEndOffset: 10).offset == .none)
         cache.assign(2, at: 5)

@@ -4,11 +4,13 @@ import Ports
 import TestSupport
 import Testing
 
-/// Logs that were cut on purpose before the process ended.
+/// Recovery of logs that were intentionally truncated before the crash.
 extension PartitionLogRecoveryTests {
-    /// The process ends at each step, before the checkpoint file has the lower recovery point.
+    /// Crashes at each step of the truncation, before the lower recovery point is checkpointed.
     @Test(arguments: 0..<24, [true, false])
-    func `does not take its own cut for a loss`(steps: Int, isPowerLost: Bool) throws {
+    func `a crash during a truncation is not reported as data loss`(steps: Int, isPowerLost: Bool)
+        throws
+    {
         var test = try makeTest()
         try test.checkpoint()
         test.log.recoveryPointWritten(10)
@@ -23,7 +25,7 @@ extension PartitionLogRecoveryTests {
         #expect(!test.log.opening.hasLostSynced)
     }
 
-    @Test func `does not take it for a loss that an empty log began anew further down`() throws {
+    @Test func `a full truncation to a lower offset is not reported as data loss`() throws {
         var test = try makeTest()
         try test.log.truncateFully(andStartAt: 20, now: 0)
         try test.checkpoint()
@@ -33,7 +35,7 @@ extension PartitionLogRecoveryTests {
         #expect(!test.log.opening.hasLostSynced)
     }
 
-    @Test func `knows that a cut is not on the disk before a sync that began after it`() throws {
+    @Test func `a truncation stays unsynced until a sync that started after it completes`() throws {
         var test = try makeTest()
         let earlier = try #require(test.log.prepareFlush())
         try test.log.truncate(to: 8, now: 0)
@@ -45,7 +47,7 @@ extension PartitionLogRecoveryTests {
         #expect(test.log.isCutUnsynced, "the process may have been killed right after another")
     }
 
-    @Test func `knows a loss for one again once a cut is in the checkpoint file`() throws {
+    @Test func `data loss is detected again once a truncation has been checkpointed`() throws {
         var test = try makeTest()
         try test.checkpoint()
         test.log.recoveryPointWritten(10)

@@ -7,11 +7,11 @@ import Records
 import TestSupport
 import Testing
 
-@Suite("Opening a log after an unclean stop")
+@Suite("PartitionLog recovery")
 struct PartitionLogRecoveryTests {
     static let log = "/00000000000000000000.log"
 
-    /// Ten batches in two segments, killed.
+    /// Builds an unsynced log with ten batches in two segments.
     func makeTest() throws -> TestLog {
         var configuration = LogConfiguration()
         configuration.indexIntervalBytes = 100
@@ -24,7 +24,7 @@ struct PartitionLogRecoveryTests {
 
     func path(_ name: String) -> String { TestLog.directory + name }
 
-    @Test func `finds everything that a killed process had written`() throws {
+    @Test func `recovery after a process crash keeps all written batches`() throws {
         var test = try makeTest()
         try test.crashAndStart(keepEverything: true)
         #expect(test.log.opening.wasRecovered)
@@ -38,7 +38,7 @@ struct PartitionLogRecoveryTests {
         #expect(test.log.durableOffset == 10)
     }
 
-    @Test func `cuts a torn batch, and what follows it`() throws {
+    @Test func `recovery truncates a torn batch and everything after it`() throws {
         var test = try makeTest()
         var bytes = test.system.contents(path(Self.log))!
         let size = bytes.count
@@ -55,9 +55,9 @@ struct PartitionLogRecoveryTests {
         #expect(try test.readAll().count == 3)
     }
 
-    /// In a record, and in what the batch says of its end; in the middle of the segment, and as its last.
+    /// Corrupts a record or the last offset delta, in a batch in the middle or at the end of the segment.
     @Test(arguments: [70, 26], [2, 4])
-    func `loses nothing behind a bit that flipped below the recovery point`(
+    func `recovery does not truncate at a corrupt batch below the recovery point`(
         byte: Int, batch: Int
     ) throws {
         for isSynced in [true, false] {
@@ -102,9 +102,9 @@ struct PartitionLogRecoveryTests {
         }
     }
 
-    /// After an orderly stop nothing is checked: a damaged batch must not be believed about where it ends. Each bit of
-    /// `lastOffsetDelta`; the producers' snapshot is lost too.
-    @Test(arguments: 0..<32) func `passes over what a damaged batch says of its producer`(
+    /// After a clean shutdown CRCs are not verified, so the replay must not trust a corrupt batch's last offset. The
+    /// test flips each bit of `lastOffsetDelta` and removes the producer snapshots.
+    @Test(arguments: 0..<32) func `producer state replay skips a batch with corrupt offsets`(
         bit: Int
     ) throws {
         var test = try TestLog()
@@ -123,7 +123,7 @@ struct PartitionLogRecoveryTests {
         let log = try TestLog.open(test.system, test.configuration, test.saved)
         #expect(log.logEndOffset == 5)
         #expect(try !send(4, to: log), "it is known")
-        // A negative one makes the header none, and ends the look at its segment.
+        // A negative delta makes the header invalid, which ends the replay of its segment.
         if bit != 7 { #expect(try !send(3, to: log), "it lies behind the damage") }
         #expect(try send(5, to: log))
         try log.roll(now: 0)
@@ -131,10 +131,12 @@ struct PartitionLogRecoveryTests {
         #expect(log.logEndOffset == 7)
     }
 
-    /// What is cut from the end of a segment is what a lost truncation has left: it lies behind the last batch of the
-    /// segment. A batch of which a bit flipped is left to the scrubber, with those behind it.
+    /// Startup removes only the stale batches of a lost truncation, which follow the segment's last batch. A batch with
+    /// a flipped bit, and the batches after it, are left for the scrubber.
     @Test(arguments: 0..<5, [100, 4096])
-    func `cuts off no batch that tells a wrong offset`(index: Int, indexInterval: Int) throws {
+    func `startup does not truncate a batch with a corrupt base offset`(
+        index: Int, indexInterval: Int
+    ) throws {
         var configuration = LogConfiguration()
         configuration.indexIntervalBytes = indexInterval
         var test = try TestLog(configuration)
@@ -156,16 +158,18 @@ struct PartitionLogRecoveryTests {
         }
     }
 
-    /// Whether a producer's batch was new.
+    /// Appends a producer's batch. Returns true if it was new, and false if it was a duplicate.
     private func send(_ sequence: Int32, to log: PartitionLog) throws -> Bool {
         var batch = makeBatch([1], producer: 42, producerEpoch: 0, sequence: sequence)
         if case .appended = try log.append(&batch, epoch: 0, now: 0) { return true }
         return false
     }
 
-    /// Within one segment, and over several.
+    /// Covers batches within one segment and across several segments.
     @Test(arguments: [1 << 20, 300])
-    func `knows a producer's last five batches after an orderly stop`(segmentBytes: Int) throws {
+    func `a producer's last five batches are detected as duplicates after a clean restart`(
+        segmentBytes: Int
+    ) throws {
         var configuration = LogConfiguration()
         configuration.segmentBytes = segmentBytes
         var it = try TestLog(configuration)
@@ -194,7 +198,7 @@ struct PartitionLogRecoveryTests {
         }
     }
 
-    @Test func `takes zeros at the end for the end`() throws {
+    @Test func `recovery truncates trailing zeros in the active segment`() throws {
         var test = try makeTest()
         let name = path("/00000000000000000005.log")
         test.system.write(
@@ -204,7 +208,7 @@ struct PartitionLogRecoveryTests {
         #expect(test.log.opening.bytesCutOff == 10_000)
     }
 
-    @Test func `does not look below the recovery point`() throws {
+    @Test func `recovery does not verify segments below the recovery point`() throws {
         var test = try makeTest()
         try test.checkpoint()
         var bytes = test.system.contents(path(Self.log))!
@@ -215,7 +219,7 @@ struct PartitionLogRecoveryTests {
         #expect(test.log.recoveryPoint == 10)
     }
 
-    @Test func `rebuilds indexes that are missing or damaged`() throws {
+    @Test func `opening a log rebuilds missing or corrupt indexes`() throws {
         for damage in [nil, [], [1, 2, 3], [UInt8](repeating: 0xff, count: 24)] as [[UInt8]?] {
             for name in ["/00000000000000000000.index", "/00000000000000000000.timeindex"] {
                 var test = try makeTest()
@@ -235,7 +239,7 @@ struct PartitionLogRecoveryTests {
         }
     }
 
-    @Test func `accepts an index that Kafka had preallocated`() throws {
+    @Test func `recovery accepts an index that Kafka preallocated with zeros`() throws {
         var test = try makeTest()
         try test.stopAndStart()
         for name in ["/00000000000000000005.index", "/00000000000000000005.timeindex"] {
@@ -249,7 +253,7 @@ struct PartitionLogRecoveryTests {
         #expect(test.system.contents(path("/00000000000000000005.index"))!.count < 100)
     }
 
-    @Test func `rebuilds epochs whose file is missing or damaged`() throws {
+    @Test func `opening a log rebuilds a missing or corrupt leader epoch checkpoint`() throws {
         for damage in [nil, "", "0\n2\n0 0\n", "9\n1\n0 0\n", "0\n2\n5 5\n3 9\n"] as [String?] {
             var test = try makeTest()
             try test.stopAndStart()
@@ -266,7 +270,7 @@ struct PartitionLogRecoveryTests {
         }
     }
 
-    @Test func `clears away what an interrupted change left`() throws {
+    @Test func `opening a log removes the leftover files of interrupted operations`() throws {
         var test = try makeTest()
         try test.stopAndStart()
         for name in [
@@ -281,7 +285,7 @@ struct PartitionLogRecoveryTests {
         #expect(try test.readAll().count == 10)
     }
 
-    @Test func `puts a compacted segment in the place of the old ones`() throws {
+    @Test func `opening a log replaces the old segments with a compacted .swap segment`() throws {
         var test = try makeTest()
         try test.stopAndStart()
         let kept = makeBatch([7], at: 3, epoch: 0, time: 4000)
@@ -294,7 +298,9 @@ struct PartitionLogRecoveryTests {
         #expect(!test.system.names(TestLog.directory).contains { $0.hasSuffix(".swap") })
     }
 
-    @Test func `begins at the checkpointed start, even where the log was lost`() throws {
+    @Test func `a log opens at its checkpointed start offset, even if that is beyond its end`()
+        throws
+    {
         var test = try makeTest()
         try test.log.close()
         test.saved = LogHistory(recoveryPoint: 10, logStartOffset: 7)
@@ -309,10 +315,10 @@ struct PartitionLogRecoveryTests {
         #expect(try test.readAll().map(\.baseOffset) == [50])
     }
 
-    /// Retention takes everything, and the node dies at each change of the disk on the way. The checkpoint files are of
-    /// before.
+    /// Retention deletes all records, and the node crashes at each disk operation along the way. The checkpoint files
+    /// predate the deletion.
     @Test(arguments: 0..<40, [true, false])
-    func `goes on where the log ended that was emptied, and knows its producers`(
+    func `a crash while retention empties the log preserves the end offset and producer state`(
         steps: Int, isPowerLost: Bool
     ) throws {
         var configuration = LogConfiguration()
@@ -336,8 +342,8 @@ struct PartitionLogRecoveryTests {
         #expect(try test.append([1]).firstOffset == 3)
     }
 
-    /// A replica that comes to a partition all of whose records are deleted.
-    @Test func `goes on where an empty log began`() throws {
+    /// This is the case of a new replica of a partition whose records have all been deleted.
+    @Test func `an empty log keeps its non-zero start offset across crashes and restarts`() throws {
         var test = try TestLog()
         try test.log.truncateFully(andStartAt: 10, now: 0)
         #expect(test.log.keptEnd == 0, "its directory may be lost with the power")
@@ -354,9 +360,12 @@ struct PartitionLogRecoveryTests {
         #expect(test.log.logEndOffset == 10)
     }
 
-    /// A follower that is far behind is sent to its leader's start, and dies at each change of the disk on the way.
+    /// A lagging follower restarts its log at the leader's start offset, and crashes at each disk operation along the
+    /// way.
     @Test(arguments: 0..<20, [true, false])
-    func `has the log of before or that which begins anew`(steps: Int, isPowerLost: Bool) throws {
+    func `a crash in a full truncation leaves the old or the new log`(steps: Int, isPowerLost: Bool)
+        throws
+    {
         var test = try makeTest()
         try test.checkpoint()
         test.system.nameOrder = .kept
@@ -368,7 +377,7 @@ struct PartitionLogRecoveryTests {
         if steps == 19 { #expect(test.log.logEndOffset == 50) }
     }
 
-    /// One message of format 0 or 1, as Kafka wrote it before 0.11.
+    /// Returns one message in format v0 or v1, as Kafka wrote it before 0.11.
     private func oldMessage(_ magic: UInt8) -> [UInt8] {
         let rest: [UInt8] =
             [magic, 0] + (magic == 1 ? [0, 0, 1, 2, 3, 4, 5, 6] : []) + [0, 0, 0, 1, 107]
@@ -376,9 +385,10 @@ struct PartitionLogRecoveryTests {
         return [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, UInt8(rest.count + 4), 1, 2, 3, 4] + rest
     }
 
-    /// At the beginning, with younger records in the same segment and in others, after whichever stop.
+    /// The old message is at the start, followed by v2 batches in this and later segments. Covers clean and unclean
+    /// shutdowns.
     @Test(arguments: [0, 1] as [UInt8], [true, false])
-    func `leaves a log alone that has records of an old format`(
+    func `a log with v0 or v1 messages fails to open and is not modified`(
         magic: UInt8, wasCleanShutdown: Bool
     ) throws {
         var test = try makeTest()
@@ -394,7 +404,7 @@ struct PartitionLogRecoveryTests {
         }
         #expect(test.system.names(TestLog.directory) == names)
         #expect(names.map { test.system.contents(path("/" + $0)) } == files)
-        // Whoever wants the name is told that the topic before has it still.
+        // A recreated topic with the same name gets a topic id mismatch instead.
         let next = TopicID(UUID(high: 1, low: 1))
         #expect(
             throws: LogError.topicIDMismatch(
@@ -403,7 +413,7 @@ struct PartitionLogRecoveryTests {
             try PartitionLog.open(
                 TestLog.partition, topicID: next, in: TestLog.directory, on: test.system, now: 0)
         }
-        // Behind younger ones.
+        // An old message after v2 batches is detected too.
         test.system.write(young + oldMessage(magic), to: path(Self.log))
         #expect(throws: LogError.oldFormat(path: TestLog.directory)) {
             try TestLog.open(test.system, test.configuration, LogHistory())
@@ -411,9 +421,9 @@ struct PartitionLogRecoveryTests {
         #expect(test.system.contents(path(Self.log)) == young + oldMessage(magic))
     }
 
-    /// Kafka's followers begin a segment at the first batch that compaction has left. The next stop is unclean too,
-    /// before any checkpoint.
-    @Test func `believes in gaps between segments that Kafka has written`() throws {
+    /// A Kafka follower starts a segment at the first batch that survived compaction. The test then crashes again
+    /// before any periodic checkpoint.
+    @Test func `recovery accepts offset gaps between segments that Kafka wrote`() throws {
         var test = try TestLog()
         try test.append([1])
         try test.log.close()
@@ -434,7 +444,7 @@ struct PartitionLogRecoveryTests {
     }
 
     @Test(arguments: 0..<200)
-    func `survives any bytes in any file`(seed: Int) throws {
+    func `random corruption of any log file never causes a trap`(seed: Int) throws {
         var random = PRNG(seed: UInt64(seed))
         var test = try makeTest()
         try test.stopAndStart()
@@ -466,7 +476,7 @@ struct PartitionLogRecoveryTests {
             _ = try test.readAll()
         } catch is LogError {
         } catch is RecordBatchError {
-            // Found by the reader, who checks what it reads.
+            // The reader detected the corruption when it verified the batches.
         }
         try test.log.close()
     }

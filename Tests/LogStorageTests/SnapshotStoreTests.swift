@@ -5,7 +5,7 @@ import Ports
 import TestSupport
 import Testing
 
-@Suite("The quorum's snapshots and state")
+@Suite("SnapshotStore")
 struct SnapshotStoreTests {
     func makeStore() throws -> (MemoryFileSystem, SnapshotStore) {
         let system = MemoryFileSystem()
@@ -18,7 +18,9 @@ struct SnapshotStoreTests {
         OffsetAndEpoch(offset: Offset(offset), epoch: LeaderEpoch(epoch))
     }
 
-    @Test func `appear whole and durable under Kafka's name, or not at all`() throws {
+    @Test func `a snapshot becomes visible under Kafka's file name only when complete and durable`()
+        throws
+    {
         let (system, store) = try makeStore()
         #expect(try store.list() == [])
         var writer = try store.create(id(123, 4))
@@ -41,7 +43,7 @@ struct SnapshotStoreTests {
         #expect(try reader.read(at: 5, count: 1).isEmpty)
     }
 
-    @Test func `go when newer ones take their place`() throws {
+    @Test func `removeAll deletes older snapshots, and incomplete ones are never listed`() throws {
         let (system, store) = try makeStore()
         for offset in [100, 5, 20] as [Int64] {
             var writer = try store.create(id(offset, 1))
@@ -58,7 +60,7 @@ struct SnapshotStoreTests {
         #expect(try store.list() == [id(100, 1)])
     }
 
-    @Test func `keep a vote through a power cut`() throws {
+    @Test func `the quorum state survives a power failure`() throws {
         for seed in 0..<20 {
             let system = MemoryFileSystem(seed: UInt64(seed))
             try system.createDirectory("/data", withParents: true)
@@ -72,7 +74,7 @@ struct SnapshotStoreTests {
         }
     }
 
-    @Test func `leave the bootstrap records beside the log`() throws {
+    @Test func `bootstrap records round-trip through bootstrap.checkpoint`() throws {
         let (system, _) = try makeStore()
         #expect(try SnapshotStore.readBootstrap(in: "/data", on: system) == nil)
         try SnapshotStore.writeBootstrap([1, 2], in: "/data", on: system)

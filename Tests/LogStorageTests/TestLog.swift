@@ -28,7 +28,7 @@ func makeBatch(
     return try! RecordBatchView(try! builder.finish())
 }
 
-/// A log in memory with what its owner would keep beside it: the checkpoints.
+/// A log on an in-memory file system, with the checkpoint values that its owner would store.
 struct TestLog {
     static let directory = "/data/orders-0"
     static let partition = TopicPartition("orders", 0)
@@ -37,7 +37,7 @@ struct TestLog {
     let system: MemoryFileSystem
     var log: PartitionLog
     var configuration: LogConfiguration
-    /// The checkpoint files.
+    /// The simulated contents of the checkpoint files.
     var saved = LogHistory()
 
     init(seed: UInt64 = 1, _ configuration: LogConfiguration = LogConfiguration()) throws {
@@ -64,14 +64,14 @@ struct TestLog {
         return try log.appendNew(&batch, epoch: epoch, now: Timestamp(time))
     }
 
-    /// A record of a transaction.
+    /// Appends one transactional record.
     func send(_ producer: ProducerID, _ sequence: Int32) throws {
         var batch = makeBatch(
             [1], transactional: true, producer: producer, producerEpoch: 0, sequence: sequence)
         _ = try log.appendNew(&batch, epoch: 0, now: 0)
     }
 
-    /// The marker that ends a transaction.
+    /// Appends a commit or abort marker.
     func endTransaction(_ producer: ProducerID, commit: Bool) throws {
         let marker = EndTransactionMarker(isCommit: commit, coordinatorEpoch: 1)
         var batch = try RecordBatchView(
@@ -80,7 +80,7 @@ struct TestLog {
         _ = try log.append(&batch, epoch: 0, origin: .coordinator, now: 0)
     }
 
-    /// What a broker does once a minute.
+    /// Takes a checkpoint, as a broker does once a minute.
     mutating func checkpoint() throws {
         if let ticket = try log.prepareCheckpoint() {
             try ticket.sync(on: system)
@@ -102,13 +102,13 @@ struct TestLog {
         log = try Self.open(system, configuration, history)
     }
 
-    /// Power loss, or with `keepEverything` a killed process.
+    /// Simulates a power failure, or with `keepEverything` a process crash, and reopens the log.
     mutating func crashAndStart(keepEverything: Bool = false) throws {
         system.crash(keepEverything: keepEverything)
         log = try Self.open(system, configuration, saved)
     }
 
-    /// Everything from the start of the log on, read as a client with small answers would.
+    /// Reads all batch headers from the start of the log, in small fetches.
     func readAll(from start: Offset? = nil, maxBytes: Int = 300) throws -> [RecordBatchHeader] {
         var offset = start ?? log.logStartOffset
         var found: [RecordBatchHeader] = []
@@ -123,7 +123,7 @@ struct TestLog {
                 found.append(batch.header)
                 offset = batch.nextOffset
             }
-            // Only in a file that somebody has twisted.
+            // A read makes no progress only if the file is corrupt.
             if offset <= before { throw LogError.closed }
         }
         return found

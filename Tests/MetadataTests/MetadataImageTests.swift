@@ -4,11 +4,12 @@ import Testing
 
 @testable import Metadata
 
-@Suite("A metadata image")
+@Suite("MetadataImage")
 struct MetadataImageTests {
-    /// raft.md Q14.
     @Test(arguments: 0..<30 as Range<UInt64>)
-    func `is the same from a snapshot and the tail as from the whole log`(seed: UInt64) throws {
+    func `a snapshot plus the rest of the log gives the same image as the whole log`(seed: UInt64)
+        throws
+    {
         var maker = RecordMaker(seed: seed)
         let log = try maker.log(600)
         var cuts = PRNG(seed: seed ^ 1)
@@ -23,7 +24,7 @@ struct MetadataImageTests {
         }
     }
 
-    @Test func `stays as it was when somebody else's copy moves on`() throws {
+    @Test func `a copy of an image is unaffected by later changes to the original`() throws {
         var maker = RecordMaker(seed: 3)
         _ = try maker.log(500)
         let kept = maker.image
@@ -33,7 +34,9 @@ struct MetadataImageTests {
         #expect(maker.image != kept)
     }
 
-    @Test func `raises the epochs as the record says`() throws {
+    @Test func `an ISR change increments the partition epoch and a leader change the leader epoch`()
+        throws
+    {
         var image = try withOnePartition()
         let before = try #require(image.partition(key))
         var change = PartitionChangeRecord()
@@ -57,7 +60,9 @@ struct MetadataImageTests {
         #expect(leaderless.isr == shrunk.isr)
     }
 
-    @Test func `keeps each replica's directory when the replica list changes without them`() throws
+    @Test
+    func `a replica list change without directories keeps the directories of existing replicas`()
+        throws
     {
         var image = try withOnePartition()
         var change = PartitionChangeRecord()
@@ -72,7 +77,9 @@ struct MetadataImageTests {
         #expect(partition.directory(on: BrokerID(2)) == nil)
     }
 
-    @Test func `refuses what cannot follow and stays as it was`() throws {
+    @Test func `an inconsistent record throws a replay error and leaves the image unchanged`()
+        throws
+    {
         let image = try withOnePartition()
         func refused(_ record: MetadataRecord) -> ReplayError? {
             var copy = image
@@ -115,7 +122,7 @@ struct MetadataImageTests {
         #expect(refused(.registerBroker(broker)) == .invalidSecurityProtocol(77))
     }
 
-    @Test func `shows clients the brokers that are not fenced, and never none`() throws {
+    @Test func `clients see only unfenced brokers unless all brokers are fenced`() throws {
         var image = MetadataImage()
         for id in 1...2 as ClosedRange<Int32> {
             var broker = RegisterBrokerRecord()
@@ -133,7 +140,9 @@ struct MetadataImageTests {
         #expect(image.shownBrokers.map(\.id) == [BrokerID(2)])
     }
 
-    @Test func `holds a topic of a thousand partitions`() throws {
+    @Test func `an image stores a topic with a thousand partitions and visits them in order`()
+        throws
+    {
         var image = try withOnePartition()
         var topic = TopicRecord()
         topic.name = "wide"

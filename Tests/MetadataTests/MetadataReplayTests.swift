@@ -4,10 +4,10 @@ import Testing
 
 @testable import Metadata
 
-@Suite("The replay of the metadata log")
+@Suite("MetadataReplay")
 struct MetadataReplayTests {
     @Test(arguments: 0..<10 as Range<UInt64>)
-    func `tells exactly what changed between two images`(seed: UInt64) throws {
+    func `a metadata delta reports every change between two images`(seed: UInt64) throws {
         var maker = RecordMaker(seed: seed)
         var replay = MetadataReplay()
         var chance = PRNG(seed: seed)
@@ -22,7 +22,7 @@ struct MetadataReplayTests {
         #expect(replay.take().delta.isEmpty)
     }
 
-    @Test func `hides a transaction until it ends`() throws {
+    @Test func `the records of a metadata transaction are published only when it ends`() throws {
         var replay = MetadataReplay()
         try replay.replay([topic("a"), .beginTransaction(.init()), topic("b")], endingAt: at(2))
         #expect(replay.isInTransaction)
@@ -36,7 +36,7 @@ struct MetadataReplayTests {
         #expect(image.position == at(4))
     }
 
-    @Test func `forgets an aborted transaction`() throws {
+    @Test func `the records of an aborted metadata transaction are discarded`() throws {
         var replay = MetadataReplay()
         try replay.replay(
             [topic("a"), .beginTransaction(.init()), topic("b"), .abortTransaction(.init())],
@@ -47,7 +47,7 @@ struct MetadataReplayTests {
         #expect(!replay.isInTransaction)
     }
 
-    @Test func `refuses a transaction that does not nest`() {
+    @Test func `a nested metadata transaction or an unmatched end or abort is a replay error`() {
         for log in [
             [.beginTransaction(.init()), .beginTransaction(.init())], [.endTransaction(.init())],
             [.abortTransaction(.init())],

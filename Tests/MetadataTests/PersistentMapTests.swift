@@ -3,9 +3,9 @@ import Testing
 
 @testable import Metadata
 
-@Suite("A persistent map")
+@Suite("PersistentMap")
 struct PersistentMapTests {
-    @Test func `holds what a dictionary holds, in order, after any changes`() {
+    @Test func `a persistent map matches a dictionary and stays sorted after random changes`() {
         for seed in 0..<20 as Range<UInt64> {
             var chance = PRNG(seed: seed)
             var map = PersistentMap<Int32, Int>()
@@ -27,7 +27,7 @@ struct PersistentMapTests {
         }
     }
 
-    @Test func `grows and shrinks from either end`() {
+    @Test func `a persistent map grows and shrinks correctly at either end`() {
         var map = PersistentMap<Int32, Int32>()
         for key in 0..<5_000 as Range<Int32> { map[key] = key }
         #expect(map.keys == Array(0..<5_000))
@@ -38,7 +38,7 @@ struct PersistentMapTests {
         #expect(map.keys == Array(0..<10))
     }
 
-    @Test func `leaves its copies as they were`() {
+    @Test func `copies of a persistent map are unaffected by later changes`() {
         var chance = PRNG(seed: 5)
         var map = PersistentMap<String, Int>()
         var model: [String: Int] = [:]
@@ -60,7 +60,7 @@ struct PersistentMapTests {
         }
     }
 
-    @Test func `changes a value where it lies`() {
+    @Test func `modify updates an existing map value in place without affecting copies`() {
         var map: PersistentMap<String, [Int]> = ["a": [1], "b": []]
         let before = map
         #expect(map.modify("a") { $0.append(2) } != nil)
@@ -69,7 +69,7 @@ struct PersistentMapTests {
         #expect(map != before)
     }
 
-    @Test func `starts a walk at any key`() {
+    @Test func `iteration over a persistent map can start at any key`() {
         var map = PersistentMap<Int32, Int32>()
         for key in stride(from: 0, to: 2_000, by: 2) as StrideTo<Int32> { map[key] = key }
         for start in [-1, 0, 1, 62, 63, 64, 65, 998, 1_999, 5_000] as [Int32] {

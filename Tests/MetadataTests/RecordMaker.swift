@@ -3,7 +3,7 @@ import Model
 
 @testable import Metadata
 
-/// Makes a log of valid records of every kind from a seed, as a busy cluster would.
+/// A seeded generator of valid metadata logs with a random mix of record types.
 struct RecordMaker {
     private var chance: PRNG
     private(set) var image = MetadataImage()

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Metadata
 
-@Suite("The version of a record")
+@Suite("RecordVersions")
 struct RecordVersionTests {
     private func records() throws -> [MetadataRecord] {
         var records: [MetadataRecord] = []
@@ -14,7 +14,7 @@ struct RecordVersionTests {
         return records
     }
 
-    @Test func `is the highest where every node is of this build`() throws {
+    @Test func `the newest metadata version uses the highest version of every record`() throws {
         for record in try records() {
             #expect(RecordVersions.newest.version(of: record) == record.defaultVersion)
             #expect(RecordVersions.newest.told(record) == record)
@@ -22,17 +22,17 @@ struct RecordVersionTests {
     }
 
     @Test(arguments: MetadataVersion.lowest.level...MetadataVersion.newest.level)
-    func `can be read by nodes of every level of the metadata`(level: Int16) throws {
+    func `records survive encoding and decoding at every metadata version`(level: Int16) throws {
         let versions = RecordVersions(metadata: MetadataVersion(level))
         for record in try records() {
             let told = versions.told(record)
-            // It could not be written if a field were left that the version has not.
+            // Encoding would throw if a field that this version lacks had not been stripped.
             let bytes = try told.framed(version: versions.version(of: told))
             #expect(try MetadataRecord(framed: bytes) == told)
         }
     }
 
-    @Test func `rises with the level that brought it`() {
+    @Test func `a record's version increases at the metadata version that introduced the change`() {
         func versions(_ record: MetadataRecord) -> [Int16] {
             ([7, 8, 16, 17, 22, 23, 29, 30] as [Int16]).map {
                 RecordVersions(metadata: MetadataVersion($0)).version(of: record)

@@ -2,9 +2,9 @@ import Testing
 
 @testable import Model
 
-@Suite("The model")
+@Suite("Model types")
 struct ModelTests {
-    @Test func `a UUID reads what it shows`() throws {
+    @Test func `a UUID round-trips through its text form, and invalid text is rejected`() throws {
         #expect(TopicID.metadata.description == "AAAAAAAAAAAAAAAAAAAAAQ")
         var chance = PRNG(seed: 7)
         for _ in 0..<200 {
@@ -19,7 +19,7 @@ struct ModelTests {
         }
     }
 
-    @Test func `an address is in digits as connections tell theirs`() {
+    @Test func `only canonical numeric IP addresses are recognized as numeric`() {
         for address in ["10.0.0.1", "::1", "fe80::a:1", "::ffff:10.0.0.1"] {
             #expect(InternetAddress.isInDigits(address), "\(address)")
         }
@@ -28,7 +28,7 @@ struct ModelTests {
         }
     }
 
-    @Test func `every error code is named once`() {
+    @Test func `every error code has a unique name`() {
         #expect(ErrorCode.table.count == 138)
         #expect(Set(ErrorCode.table.values.map(\.name)).count == 138)
         #expect(ErrorCode.notLeaderOrFollower.name == "NOT_LEADER_OR_FOLLOWER")
@@ -36,13 +36,13 @@ struct ModelTests {
         #expect(ErrorCode(rawValue: 999).name == "UNKNOWN(999)")
     }
 
-    @Test func `pauses double up to a limit, however often something fails`() {
+    @Test func `exponential backoff doubles up to its limit for any number of failures`() {
         let first = Duration.milliseconds(2)
         let pauses = [0, 1, 4, 5, .max].map { first.doubled($0, upTo: .milliseconds(50)) }
         #expect(pauses == [2, 4, 32, 50, 50].map { .milliseconds($0) })
     }
 
-    @Test func `one seed is one sequence`() {
+    @Test func `the same PRNG seed produces the same sequence`() {
         var a = PRNG(seed: 42)
         var b = PRNG(seed: 42)
         var c = PRNG(seed: 43)
@@ -55,7 +55,7 @@ struct ModelTests {
         }
     }
 
-    @Test func `instants bear limits of for ever`() {
+    @Test func `Instant arithmetic saturates instead of overflowing`() {
         let now = Instant(nanoseconds: 5)
         #expect(now + .milliseconds(Int64.max) == .distantFuture)
         #expect(Instant(nanoseconds: -5) - .milliseconds(Int64.max) == Instant(nanoseconds: .min))
@@ -64,7 +64,7 @@ struct ModelTests {
         #expect(now + .seconds(1) - now == .seconds(1))
     }
 
-    @Test func `timestamps bear whatever records and requests say`() {
+    @Test func `Timestamp arithmetic does not overflow for extreme values`() {
         let now = Timestamp(1_700_000_000_000)
         #expect(now + .seconds(1) - now == .seconds(1))
         #expect(now + .milliseconds(Int64.max) == Timestamp(.max))
@@ -77,7 +77,7 @@ struct ModelTests {
         "", "/", "10.0.0.0", "10.0.0.0/", "10.0.0.0/33", "10.0.0.0/-1", "10.0.0.0/08", "10.0.0/8",
         "10.0.0.0/8/8", "10.0.0.256/8", "::/129", ":::/8", "1:2:3/8", "x/8", "*/8",
     ])
-    func `a network needs an address and the length of its prefix`(text: String) {
+    func `an address range without a valid address and prefix length is rejected`(text: String) {
         #expect(AddressRange(text) == nil)
     }
 }

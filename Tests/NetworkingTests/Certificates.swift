@@ -1,7 +1,7 @@
 import Model
 import Platform
 
-/// An authority and what it signs, made by the `openssl` command in a directory of their own.
+/// A test certificate authority and its certificates, generated with `openssl` in a temporary directory.
 final class Certificates: Sendable {
     struct Failed: Error { let script: String }
 
@@ -19,7 +19,7 @@ final class Certificates: Sendable {
 
     private static let newKey = "-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes"
 
-    /// Runs a script of the shell in the directory.
+    /// Runs a shell script in the directory.
     func run(_ script: String) throws {
         let shell = try ChildProcess(
             path: "/bin/sh",
@@ -27,7 +27,7 @@ final class Certificates: Sendable {
         guard try shell.wait() == 0 else { throw Failed(script: script) }
     }
 
-    /// Makes `name.pem`, a key with its certificate.
+    /// Generates `name.pem`, which contains a private key and its signed certificate.
     @discardableResult
     func make(
         _ name: String, subject: String = "/O=Example/CN=node",
@@ -45,7 +45,7 @@ final class Certificates: Sendable {
         return .pemFile("\(path)/\(name).pem", password: nil)
     }
 
-    /// What somebody with these keys, who believes this authority, has.
+    /// Returns TLS settings that use `keys` and trust this certificate authority.
     func settings(_ keys: TLSSettings.Store? = nil) -> TLSSettings {
         var settings = TLSSettings()
         settings.keys = keys

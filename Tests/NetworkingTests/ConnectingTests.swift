@@ -6,16 +6,17 @@ import Testing
 @testable import Networking
 @testable import Platform
 
-@Suite("The transport of Linux")
+@Suite("LinuxTransport")
 struct ConnectingTests {
-    /// Why an attempt to connect failed.
+    /// Returns the error with which a connection attempt failed.
     private func failure(_ recorder: Recorder) throws -> NetworkError? {
         guard case .closed(.failed(let error)) = try recorder.events.take() else { return nil }
         return error
     }
 
     @Test(arguments: ["127.0.0.1", "localhost"])
-    func `connects, and what was sent before arrives`(host: String) throws {
+    func `data sent before the connection is established is delivered in order`(host: String) throws
+    {
         let server = try Server(host: host)
         let recorder = Recorder()
         recorder.onConnected = { $0.send([.bytes([0, 0, 0, 1, 2])]) }
@@ -63,7 +64,7 @@ struct ConnectingTests {
         #expect(tried == ["10.0.0.1", "::1", "10.0.0.2", "10.0.0.1", "::1"])
     }
 
-    @Test func `is told of a refusal`() throws {
+    @Test func `connecting to a closed port fails with connection refused`() throws {
         let server = try Server()
         let closed = try Server().port
         let (_, recorder) = try server.connect(port: closed)
@@ -73,7 +74,7 @@ struct ConnectingTests {
         #expect(error?.operation == "connect")
     }
 
-    @Test func `is told of a name that nobody knows`() throws {
+    @Test func `connecting to an unresolvable host name fails`() throws {
         let server = try Server()
         let (_, recorder) = try server.connect(host: "no-such-host.invalid")
         let error = try failure(recorder)
@@ -81,7 +82,7 @@ struct ConnectingTests {
     }
 
     @Test(arguments: ["127.0.0.1", "::1"])
-    func `sends without a pace inside this machine`(host: String) throws {
+    func `loopback connections use Reno congestion control`(host: String) throws {
         let server = try Server(host: host)
         let (connecting, _) = try server.connect(host: host)
         let (accepted, _) = try server.accepted.take()
@@ -94,8 +95,8 @@ struct ConnectingTests {
         }
     }
 
-    @Test func `gives up on a host that does not answer`() throws {
-        // A listener whose queue is full drops further attempts without a word.
+    @Test func `connecting to an unresponsive host times out`() throws {
+        // A listener with a full backlog silently drops further connection attempts.
         let server = try Server()
         let full = try BoundSocket(
             .any(family: 2, port: 0), SocketOptions(framing: .none, backlog: 0), isDualStack: false)
@@ -112,18 +113,18 @@ struct ConnectingTests {
         #expect(outcomes.contains { $0?.kind == .timedOut })
     }
 
-    @Test func `can be stopped while it connects`() throws {
+    @Test func `a connection can be closed while it is still connecting`() throws {
         let server = try Server()
         let (carried, recorder) = try server.connect(host: "no-such-host.invalid")
         try server.loops[0].run { carried.connection.close(discarding: false) }
-        // The look-up may have ended before.
+        // Name resolution may already have failed, so accept any close reason.
         guard case .closed = try recorder.events.take() else {
             Issue.record("not closed")
             return
         }
     }
 
-    @Test func `listens on both families when no host is named`() throws {
+    @Test func `a listener without a host accepts IPv4 clients on its dual-stack socket`() throws {
         let server = try Server(host: "")
         let (_, four) = try server.connect(host: "127.0.0.1")
         #expect(try four.events.take() == .connected)
@@ -131,7 +132,7 @@ struct ConnectingTests {
         #expect(try server.loops[0].run { carried.connection.peer }.hasPrefix("127.0.0.1:"))
     }
 
-    @Test func `says which port is in use`() throws {
+    @Test func `listening fails if the port is in use or the address is not local`() throws {
         let server = try Server()
         do {
             _ = try server.transport.listen(
@@ -154,7 +155,7 @@ struct ConnectingTests {
         }
     }
 
-    @Test func `frees the port when the listener closes`() throws {
+    @Test func `closing a listener releases its port`() throws {
         let server = try Server()
         server.listener.close()
         _ = try server.loops[0].run { 0 }
@@ -166,7 +167,8 @@ struct ConnectingTests {
         again.close()
     }
 
-    @Test func `refuses a connection for which there is no handler`() throws {
+    @Test func `an accepted connection is closed if the accept callback returns no handler`() throws
+    {
         let server = try Server()
         let listener = try server.transport.listen(
             host: "127.0.0.1", port: 0, options: SocketOptions(framing: .none), loops: [server.loop]
@@ -176,7 +178,7 @@ struct ConnectingTests {
         listener.close()
     }
 
-    @Test func `lets a handler close, or say goodbye, before its connection begins`() throws {
+    @Test func `the accept callback can send data and close before the connection starts`() throws {
         let server = try Server(prepare: { _, connection in
             connection.send([.bytes([5])])
             connection.close(discarding: false)
@@ -191,7 +193,7 @@ struct ConnectingTests {
         #expect(try rude.accepted.take().recorder.events.take() == .closed(.closedLocally))
     }
 
-    @Test func `takes limits of any length`() throws {
+    @Test func `very large idle and connect timeouts do not overflow`() throws {
         let options = SocketOptions(
             framing: Server.framing, idleLimit: .milliseconds(Int64.max),
             connectTimeout: .milliseconds(Int64.max))
@@ -201,7 +203,7 @@ struct ConnectingTests {
         _ = try server.accepted.take()
     }
 
-    @Test func `spreads a thousand connections over its loops`() throws {
+    @Test func `a listener distributes 1,000 connections evenly across its loops`() throws {
         let server = try Server(
             SocketOptions(framing: Server.framing, backlog: 1024), loops: 2,
             prepare: { recorder, _ in
@@ -220,7 +222,7 @@ struct ConnectingTests {
         #expect(onFirst == 500)
     }
 
-    @Test func `lets go of its connections when the loop stops`() throws {
+    @Test func `stopping an event loop closes its connections`() throws {
         let running = try RunningLoop()
         let transport = LinuxTransport()
         let accepted = Inbox<Int>()

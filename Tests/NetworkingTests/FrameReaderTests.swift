@@ -6,7 +6,7 @@ import Testing
 
 @testable import Networking
 
-@Suite("The frame reader")
+@Suite("FrameReader")
 struct FrameReaderTests {
     /// Feeds a stream to a reader in reads of the given sizes, as a socket would.
     private struct Feed {
@@ -16,8 +16,7 @@ struct FrameReaderTests {
 
         init(_ framing: Framing) { reader = FrameReader(framing) }
 
-        /// Takes what one read would bring of `bytes`, at most `limit`, and answers how much that
-        /// was.
+        /// Simulates one socket read of at most `limit` bytes from `bytes`, and returns the number of bytes read.
         mutating func read(
             _ bytes: ArraySlice<UInt8>, limit: Int
         ) throws(FrameReader.InvalidLength) -> Int {
@@ -39,7 +38,9 @@ struct FrameReaderTests {
     }
 
     @Test(arguments: 0..<20 as Range<UInt64>)
-    func `cuts any stream in the same way, however it arrives`(seed: UInt64) throws {
+    func `frames are decoded identically however the stream is split into reads`(seed: UInt64)
+        throws
+    {
         var random = PRNG(seed: seed)
         let sizes = [0, 1, 3, 4, 100, 5_000, 70_000, 300_000]
         var expected: [[UInt8]] = []
@@ -56,7 +57,7 @@ struct FrameReaderTests {
         if readMax == 1 { stream = Array(stream.prefix(20_000)) }
         while at < stream.count {
             at += try feed.read(stream[at...], limit: 1 + random.below(readMax))
-            // What is kept must not change, and what is let go of must not be written to by others.
+            // Recycling the arena must not overwrite frames that are still retained.
             if random.below(3) == 0 { feed.arena.recycle() }
         }
         let whole = expected.prefix(feed.frames.count)
@@ -65,7 +66,9 @@ struct FrameReaderTests {
     }
 
     @Test(arguments: [-1, .min, 1001, .max] as [Int32])
-    func `refuses a hostile length, after the frames before it`(length: Int32) throws {
+    func `an invalid frame length is rejected after the preceding frames are delivered`(
+        length: Int32
+    ) throws {
         var feed = Feed(.lengthPrefixed(limit: 1000))
         var writer = ByteWriter()
         writer.bytes(SharedBytes([1, 2, 3]).framed)
@@ -80,7 +83,7 @@ struct FrameReaderTests {
         #expect(feed.frames == [[1, 2, 3]])
     }
 
-    @Test func `goes by another limit from the next frame on`() throws {
+    @Test func `a new frame size limit applies to subsequent frames`() throws {
         var feed = Feed(.lengthPrefixed(limit: 1000))
         feed.reader.setLimit(3)
         _ = try feed.read(SharedBytes([1, 2, 3]).framed.array[...], limit: .max)
@@ -90,7 +93,9 @@ struct FrameReaderTests {
         #expect(feed.frames == [[1, 2, 3]])
     }
 
-    @Test func `takes no more memory than a step beyond what came`() throws {
+    @Test func `a frame's buffer grows with the bytes received, not with the declared length`()
+        throws
+    {
         var feed = Feed(.lengthPrefixed(limit: 8 << 20))
         var writer = ByteWriter()
         writer.int32(8 << 20)
@@ -108,7 +113,9 @@ struct FrameReaderTests {
         #expect(feed.reader.heldByteCount == 0)
     }
 
-    @Test func `believes a length a step beyond the longest frame that came whole`() throws {
+    @Test func `a frame's initial buffer is capped at a multiple of the longest complete frame`()
+        throws
+    {
         var feed = Feed(.lengthPrefixed(limit: 100 << 20))
         var stream = SharedBytes([UInt8](repeating: 1, count: 2 << 20)).framed.array[...]
         while !stream.isEmpty { stream = stream.dropFirst(try feed.read(stream, limit: .max)) }
@@ -118,7 +125,7 @@ struct FrameReaderTests {
         #expect(feed.reader.heldByteCount == (2 << 20) * FrameReader.growth)
     }
 
-    @Test func `reads again into the same block when nobody keeps a frame`() throws {
+    @Test func `recycling the read arena does not overwrite a retained frame`() throws {
         var feed = Feed(.lengthPrefixed(limit: 1000))
         let stream = SharedBytes([1, 2, 3]).framed.array
         _ = try feed.read(stream[...], limit: .max)
@@ -136,7 +143,7 @@ struct FrameReaderTests {
         #expect(kept == [[1, 2, 3]])
     }
 
-    @Test func `leaves a stream without frames as it came`() throws {
+    @Test func `without framing, each read is delivered unchanged`() throws {
         var feed = Feed(.none)
         _ = try feed.read([71, 69, 84, 32], limit: 3)
         _ = try feed.read([32, 47], limit: .max)

@@ -1,25 +1,25 @@
 import Glibc
 
-/// Calls of the kernel that only tests make.
+/// System calls that only tests use.
 enum Kernel {
     static func link(_ path: String, to target: String) -> Bool {
         unsafe symlink(target, path) == 0
     }
 
-    /// Bytes of disk that a file takes.
+    /// Returns the disk space allocated to a file, in bytes.
     static func allocatedBytes(_ path: String) -> Int {
         var facts = stat()
         return unsafe stat(path, &facts) == 0 ? Int(facts.st_blocks) * 512 : -1
     }
 
-    /// Drops what the page cache holds of a file.
+    /// Evicts a file from the page cache.
     static func forgetPages(_ path: String) -> Bool {
         let raw = unsafe open(path, O_RDONLY)
         defer { close(raw) }
         return raw >= 0 && posix_fadvise(raw, 0, 0, POSIX_FADV_DONTNEED) == 0
     }
 
-    /// Mounts a file system of so many bytes. False where that is not allowed.
+    /// Mounts a tmpfs of the given size. Returns false if mounting is not permitted.
     static func mountMemory(_ path: String, bytes: Int) -> Bool {
         unsafe mount("tmpfs", path, "tmpfs", 0, "size=\(bytes)") == 0
     }

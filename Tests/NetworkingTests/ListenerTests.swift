@@ -5,10 +5,12 @@ import Testing
 @testable import Networking
 @testable import Platform
 
-@Suite("A listener without descriptors")
+@Suite("TCPListener under descriptor exhaustion")
 struct ListenerTests {
-    @Test func `refuses, says so once, serves others, and recovers`() async {
-        // In a process of its own, whose limit can be lowered.
+    @Test func `a listener out of descriptors rejects new connections, reports it and recovers`()
+        async
+    {
+        // Run in a child process so that the descriptor limit can be lowered.
         await #expect(processExitsWith: .exitCode(42)) {
             let troubles = Inbox<TransportTrouble>()
             let accepted = Inbox<Carried>()
@@ -27,7 +29,7 @@ struct ListenerTests {
             }
             let early = try RawPeer(port: listener.port)
             let first = try accepted.take()
-            // One number is left for the client's end, none for the server's.
+            // Leave one descriptor for the client's socket and none for the server's.
             Kernel.limitDescriptors(to: Kernel.lowestFreeDescriptor() + 1)
             let late = try RawPeer(port: listener.port)
             guard late.receive(1)?.isEmpty ?? true else { HostProcess.exit(1) }

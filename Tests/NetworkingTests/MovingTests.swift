@@ -5,9 +5,9 @@ import Testing
 @testable import Networking
 @testable import Platform
 
-@Suite("A connection that moves to another loop")
+@Suite("Moving a connection between event loops")
 struct MovingTests {
-    @Test func `goes on there with a new handler`() throws {
+    @Test func `a connection moved to another loop continues there with a new handler`() throws {
         let server = try Server(loops: 2)
         let peer = try RawPeer(port: server.port)
         let (carried, former) = try server.accepted.take()
@@ -33,7 +33,7 @@ struct MovingTests {
         #expect(try next.events.take() == .closed(.closedByPeer))
     }
 
-    @Test func `hears of little again after a large frame`() throws {
+    @Test func `a connection moved after a large frame still receives small frames`() throws {
         let server = try Server(loops: 2)
         let peer = try RawPeer(port: server.port)
         let (_, former) = try server.accepted.take()
@@ -52,7 +52,7 @@ struct MovingTests {
         #expect(try next.frames(1) == [[2]])
     }
 
-    @Test func `stays while half a frame is here`() throws {
+    @Test func `a connection is not moved while a frame is partially received`() throws {
         let server = try Server(loops: 2)
         let peer = try RawPeer(port: server.port)
         let (carried, recorder) = try server.accepted.take()

@@ -1,7 +1,7 @@
 import Bytes
 import Glibc
 
-/// A peer that speaks in plain blocking calls, so that a test decides about each byte.
+/// A test client that uses blocking socket calls, so that a test controls every byte.
 final class RawPeer {
     struct CannotConnect: Error { let code: Int32 }
 
@@ -24,7 +24,7 @@ final class RawPeer {
         guard code == 0 else { throw CannotConnect(code: errno) }
         var one: Int32 = 1
         _ = unsafe setsockopt(raw, Int32(IPPROTO_TCP), TCP_NODELAY, &one, 4)
-        // A test that waits for ever fails instead.
+        // Set a receive timeout so that a test fails instead of hanging.
         var limit = timeval(tv_sec: 30, tv_usec: 0)
         let size = socklen_t(MemoryLayout<timeval>.size)
         _ = unsafe setsockopt(raw, SOL_SOCKET, SO_RCVTIMEO, &limit, size)
@@ -43,7 +43,8 @@ final class RawPeer {
         }
     }
 
-    /// Up to `count` bytes; fewer if the stream ends, nil on a reset before the first.
+    /// Reads `count` bytes, or fewer if the stream ends. Returns nil on an error, such as a reset, before the first
+    /// byte.
     func receive(_ count: Int) -> [UInt8]? {
         var bytes = [UInt8](repeating: 0, count: count)
         var at = 0
@@ -58,10 +59,10 @@ final class RawPeer {
         return Array(bytes[..<at])
     }
 
-    /// Ends this side's direction only.
+    /// Shuts down the sending side of the connection.
     func endSending() { shutdown(raw, Int32(SHUT_WR)) }
 
-    /// Breaks the connection.
+    /// Aborts the connection with a TCP reset.
     func reset() {
         var now = linger(l_onoff: 1, l_linger: 0)
         let size = socklen_t(MemoryLayout<linger>.size)
@@ -69,7 +70,7 @@ final class RawPeer {
         end()
     }
 
-    /// The kernel forgets the connection without a word. False where that is not allowed.
+    /// Drops the connection without sending FIN or RST. Returns false if that is not permitted.
     func vanish() -> Bool {
         var one: Int32 = 1
         // TCP_REPAIR

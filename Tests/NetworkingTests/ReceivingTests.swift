@@ -6,9 +6,9 @@ import Testing
 @testable import Networking
 @testable import Platform
 
-@Suite("A connection that receives")
+@Suite("TCPConnection receiving")
 struct ReceivingTests {
-    @Test func `hands on frames that come byte by byte`() throws {
+    @Test func `frames that arrive byte by byte are delivered complete`() throws {
         let server = try Server()
         let peer = try RawPeer(port: server.port)
         let (_, recorder) = try server.accepted.take()
@@ -18,7 +18,7 @@ struct ReceivingTests {
         #expect(try recorder.frames(3) == [[1, 2, 3], [], [4]])
     }
 
-    @Test func `hands on many frames in order`() throws {
+    @Test func `many frames are delivered in order`() throws {
         let server = try Server()
         let peer = try RawPeer(port: server.port)
         let (_, recorder) = try server.accepted.take()
@@ -29,7 +29,7 @@ struct ReceivingTests {
         #expect(frames.enumerated().allSatisfy { $1.utf8 == "frame \($0)" })
     }
 
-    @Test func `hands on a large frame whole`() throws {
+    @Test func `a large frame is delivered complete`() throws {
         let server = try Server()
         let peer = try RawPeer(port: server.port)
         let (_, recorder) = try server.accepted.take()
@@ -40,9 +40,11 @@ struct ReceivingTests {
         #expect(frames[1] == [9])
     }
 
-    /// The kernel wakes nobody for less than is missing, and yet must not wait for more than it has room for.
+    /// `SO_RCVLOWAT` delays the wakeup until the missing bytes arrive. That must not stall with a small receive buffer.
     @Test(arguments: [0, 4_096, 100_000])
-    func `hands on a large frame that comes in small pieces`(receiveBuffer: Int) throws {
+    func `a large frame that arrives in small packets is delivered complete`(receiveBuffer: Int)
+        throws
+    {
         let server = try Server(
             SocketOptions(framing: Server.framing, receiveBufferBytes: receiveBuffer))
         let peer = try RawPeer(port: server.port)
@@ -60,7 +62,7 @@ struct ReceivingTests {
     @Test(arguments: [
         [0xff, 0xff, 0xff, 0xff], [0x7f, 0xff, 0xff, 0xff], Array("GET / HTTP/1.1\r\n".utf8),
     ])
-    func `closes on a length that no frame has`(bytes: [UInt8]) throws {
+    func `an invalid frame length closes the connection`(bytes: [UInt8]) throws {
         let server = try Server()
         let peer = try RawPeer(port: server.port)
         let (_, recorder) = try server.accepted.take()
@@ -71,22 +73,21 @@ struct ReceivingTests {
         #expect(peer.receive(1)?.isEmpty ?? true)
     }
 
-    @Test func `holds little for a large length and then silence`() throws {
+    @Test func `a peer that declares a huge frame and then stalls consumes little memory`() throws {
         let server = try Server()
         let peers = try (0..<20).map { _ in try RawPeer(port: server.port) }
         let hundredMebibytes: [UInt8] = [0x06, 0x40, 0, 0]
         for peer in peers { peer.send(hundredMebibytes + [1, 2, 3]) }
         for _ in peers {
             let (carried, _) = try server.accepted.take()
-            // The bytes were sent already, so they are read at the latest after an answer to a
-            // frame.
+            // The bytes were already sent, so poll until the loop has read them.
             var held = 0
             while held == 0 { held = try server.loops[0].run { carried.tcp.reader.heldByteCount } }
             #expect(held <= FrameReader.firstBlockMax)
         }
     }
 
-    @Test func `tells a peer's end from a reset`() throws {
+    @Test func `an orderly close and a reset by the peer give different close reasons`() throws {
         let server = try Server()
         let polite = try RawPeer(port: server.port)
         let first = try server.accepted.take()
@@ -106,7 +107,7 @@ struct ReceivingTests {
         #expect(error.address.hasPrefix("127.0.0.1:"))
     }
 
-    @Test func `notices a reset even while it does not read`() throws {
+    @Test func `a connection reset is detected while reading is paused`() throws {
         let server = try Server(prepare: { _, connection in connection.setReading(false) })
         let peer = try RawPeer(port: server.port)
         let (_, recorder) = try server.accepted.take()
@@ -119,7 +120,7 @@ struct ReceivingTests {
         #expect(error.kind == .reset)
     }
 
-    @Test func `answers a peer that has ended its own direction`() throws {
+    @Test func `a peer that half-closes the connection still receives its response`() throws {
         let server = try Server(prepare: { recorder, _ in
             recorder.onFrames = { frames, connection in
                 connection.send(frames.map { .bytes($0.framed) })
@@ -133,7 +134,7 @@ struct ReceivingTests {
         #expect(try recorder.events.take() == .closed(.closedByPeer))
     }
 
-    @Test func `stops reading when told, and goes on without loss`() throws {
+    @Test func `pausing and resuming reads loses no frames`() throws {
         let server = try Server(prepare: { recorder, connection in
             recorder.onFrames = { frames, connection in
                 recorder.events.put(.received(frames))
@@ -160,7 +161,7 @@ struct ReceivingTests {
         }
     }
 
-    @Test func `closes when nothing moves`() throws {
+    @Test func `an idle connection is closed after the idle timeout`() throws {
         let options = SocketOptions(framing: Server.framing, idleLimit: .milliseconds(30))
         let server = try Server(options)
         let peer = try RawPeer(port: server.port)
@@ -169,7 +170,7 @@ struct ReceivingTests {
         #expect(peer.receive(1) == [])
     }
 
-    @Test func `stays open while a large frame comes slowly`() throws {
+    @Test func `the idle timeout does not fire while a large frame arrives slowly`() throws {
         let frame = [UInt8](repeating: 7, count: 8 << 20)
         let stream = SharedBytes(frame).framed.array
         let limit = Duration.seconds(1)
@@ -187,12 +188,12 @@ struct ReceivingTests {
         #expect(try recorder.frames(1)[0].array == frame)
     }
 
-    @Test func `closes when the other end is gone without a word`() throws {
+    @Test func `a half-open connection is detected and closed`() throws {
         let options = SocketOptions(framing: Server.framing, silenceLimit: .seconds(5))
         let server = try Server(options)
         let peer = try RawPeer(port: server.port)
         let (_, recorder) = try server.accepted.take()
-        // Only who may change networks can make a connection half open.
+        // Creating a half-open connection requires CAP_NET_ADMIN, so skip the test without it.
         guard peer.vanish() else { return }
         guard case .closed(.failed(let error)) = try recorder.events.take() else {
             Issue.record("closed for another reason")

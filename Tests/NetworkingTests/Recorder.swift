@@ -4,7 +4,7 @@ import Synchronization
 
 @testable import Networking
 
-/// A handler that tells a test what happened, and may do something about it on the loop.
+/// A connection handler that records events for a test and can run callbacks on the loop.
 final class Recorder: ConnectionHandler, @unchecked Sendable {
     enum Event: Equatable, Sendable {
         case connected
@@ -14,7 +14,7 @@ final class Recorder: ConnectionHandler, @unchecked Sendable {
     }
 
     let events = Inbox<Event>()
-    /// Of received frames only their number is told, when they would be too many to keep.
+    /// If set, this callback handles received frames and they are not recorded in `events`.
     var onFrames: (([SharedBytes], any Connection) -> Void)?
     var onConnected: ((any Connection) -> Void)?
 
@@ -31,7 +31,7 @@ final class Recorder: ConnectionHandler, @unchecked Sendable {
 
     func closed(_ connection: any Connection, _ reason: CloseReason) { events.put(.closed(reason)) }
 
-    /// The next `count` frames, however they were grouped.
+    /// Returns at least `count` frames, regardless of how they were batched.
     func frames(_ count: Int) throws -> [SharedBytes] {
         var all: [SharedBytes] = []
         while all.count < count {
@@ -45,7 +45,7 @@ final class Recorder: ConnectionHandler, @unchecked Sendable {
     struct Unexpected: Error { let event: Event }
 }
 
-/// A connection that a test carries to its loop.
+/// A `Sendable` wrapper that lets a test pass a connection to its loop.
 struct Carried: @unchecked Sendable {
     let connection: any Connection
     var tcp: TCPConnection { connection as! TCPConnection }

@@ -6,12 +6,12 @@ import Testing
 @testable import Networking
 @testable import Platform
 
-@Suite("A connection that sends")
+@Suite("TCPConnection sending")
 struct SendingTests {
     let files = LinuxFileSystem()
     let path = "/tmp/martlet-sending-\(LinuxEntropy().next())"
 
-    /// A file with bytes that tell their place.
+    /// Creates a file in which each byte is derived from its offset.
     private func makeFile(_ name: String, count: Int) throws -> (file: any File, content: [UInt8]) {
         try files.createDirectory(path, withParents: true)
         let file = try files.open("\(path)/\(name)", .create)
@@ -22,7 +22,7 @@ struct SendingTests {
 
     private func cleanUp() { try? files.removeTree(path) }
 
-    @Test func `sends bytes and files in order`() throws {
+    @Test func `buffers and file regions are sent in order`() throws {
         defer { cleanUp() }
         let server = try Server()
         let peer = try RawPeer(port: server.port)
@@ -39,7 +39,7 @@ struct SendingTests {
         #expect((peer.receive(expected.count) == Array(expected)) as Bool)
     }
 
-    @Test func `sends cold pages and files of another kind in order too`() throws {
+    @Test func `uncached file regions and other File implementations are sent in order`() throws {
         defer { cleanUp() }
         let server = try Server()
         let peer = try RawPeer(port: server.port)
@@ -60,7 +60,8 @@ struct SendingTests {
         #expect(try server.loops[0].run { carried.connection.unsentByteCount } == 0)
     }
 
-    /// Units of `size` bytes of which each begins with its number; `damaged` is not as it was.
+    /// Returns a check for units of `size` bytes that each start with their index. It reports unit `damaged` as
+    /// corrupt.
     private func check(_ size: Int, damaged: Int = -1) -> PieceCheck {
         PieceCheck { bytes in
             var whole = 0
@@ -72,7 +73,7 @@ struct SendingTests {
         }
     }
 
-    @Test func `has what comes from the disk checked, and sends no damage`() throws {
+    @Test func `data read from disk is verified and corrupt data is never sent`() throws {
         defer { cleanUp() }
         let server = try Server()
         let peer = try RawPeer(port: server.port)
@@ -83,7 +84,7 @@ struct SendingTests {
         try file.write([SharedBytes(content)], at: 0)
         try file.sync()
         #expect(Kernel.forgetPages(file.path))
-        // Steps of a megabyte end inside of a unit; a piece may too.
+        // Both the 1 MiB read steps and the region itself end in the middle of a unit.
         server.loop.post {
             carried.connection.send([
                 .file(file, offset: 0, count: 2_100_007, check: check(30_000)), .bytes([200]),
@@ -92,14 +93,14 @@ struct SendingTests {
         let expected = content[0..<2_100_007] + [200]
         #expect((peer.receive(expected.count) == Array(expected)) as Bool)
         #expect(try recorder.events.take() == .drained)
-        // A file that is never taken to be in memory: the kernel may still hold pages of the other.
+        // Use a file that always takes the disk read path, because pages of the first file may still be cached.
         let other = Foreign(content)
         server.loop.post {
             carried.connection.send([
                 .file(other, offset: 0, count: 3_000_000, check: check(30_000, damaged: 90))
             ])
         }
-        // The step with the damage never leaves, and the connection ends.
+        // The step that contains the corrupt unit is not sent, and the connection closes.
         #expect((peer.receive(3_000_000)?.allSatisfy { $0 < 90 } != false) as Bool)
         guard case .closed(.failed(let error)) = try recorder.events.take() else {
             Issue.record("the connection goes on")
@@ -108,7 +109,9 @@ struct SendingTests {
         #expect(error.description.contains("damaged"))
     }
 
-    @Test func `checks from the last unit's beginning, and units larger than a step`() throws {
+    @Test func `file verification starts at a unit boundary and handles units larger than a read`()
+        throws
+    {
         let content = (0..<100).map { UInt8($0 / 10) }
         var checked: [Range<Int64>] = []
         func load(_ range: FileRange, about step: Int) throws(FileError) -> [UInt8] {
@@ -142,7 +145,9 @@ struct SendingTests {
         #expect(left?.without(70, true) == nil)
     }
 
-    @Test func `reads from the last unit's beginning however much was sent since`() throws {
+    @Test func `verification catches up in bounded reads when the last unit boundary is far back`()
+        throws
+    {
         let size = 100_000
         let content = SharedBytes((0..<5_000_000).map { UInt8($0 / size) })
         let range = FileRange(offset: 4_000_050, count: 500_000, check: check(size), unit: 0)
@@ -161,7 +166,7 @@ struct SendingTests {
         #expect(mostAtOnce <= FileRange.leadMax + 300_000)
     }
 
-    /// A file that only reads.
+    /// A read-only, in-memory `File` that is not a `LinuxFile`.
     final class Foreign: File {
         let path = "/foreign"
         private let content: [UInt8]
@@ -178,7 +183,7 @@ struct SendingTests {
         func close() {}
     }
 
-    @Test func `finishes a piece of a file that is closed and removed meanwhile`() throws {
+    @Test func `a queued file region is sent even if the file is closed and deleted`() throws {
         defer { cleanUp() }
         let server = try Server()
         let peer = try RawPeer(port: server.port)
@@ -194,7 +199,9 @@ struct SendingTests {
         #expect((peer.receive(content.count) == content) as Bool)
     }
 
-    @Test func `sends nobody what another did not take`() throws {
+    @Test func `file data that a slow peer did not accept never leaks to another connection`()
+        throws
+    {
         defer { cleanUp() }
         let server = try Server()
         let slow = try RawPeer(port: server.port, receiveBuffer: 4_096)
@@ -211,7 +218,9 @@ struct SendingTests {
         #expect((slow.receive(content.count) == content) as Bool)
     }
 
-    @Test(arguments: [false, true]) func `closes when a file is shorter than said`(isClosed: Bool)
+    @Test(arguments: [false, true]) func `a file shorter than its region fails the send`(
+        isClosed: Bool
+    )
         throws
     {
         defer { cleanUp() }
@@ -233,7 +242,8 @@ struct SendingTests {
         #expect(error.reason.contains("short"))
     }
 
-    @Test func `keeps what a slow peer does not take, and says when it is gone`() throws {
+    @Test func `data for a slow peer is queued and the handler is notified when it drains`() throws
+    {
         let server = try Server()
         let peer = try RawPeer(port: server.port, receiveBuffer: 4_096)
         let (carried, recorder) = try server.accepted.take()
@@ -244,7 +254,7 @@ struct SendingTests {
             return carried.connection.unsentByteCount
         }
         #expect(unsent == total)
-        // A turn later the kernel has what it takes of a peer that reads nothing.
+        // One iteration later, the socket buffer is full because the peer is not reading.
         let left = try server.loops[0].run { carried.connection.unsentByteCount }
         #expect(left > total / 4)
         #expect(left < total)
@@ -253,7 +263,7 @@ struct SendingTests {
         #expect(try server.loops[0].run { carried.connection.unsentByteCount } == 0)
     }
 
-    @Test func `closes after what is queued has left`() throws {
+    @Test func `a graceful close sends the queued data first`() throws {
         let server = try Server()
         let peer = try RawPeer(port: server.port, receiveBuffer: 65_536)
         let (carried, recorder) = try server.accepted.take()
@@ -268,7 +278,7 @@ struct SendingTests {
         #expect(try recorder.events.take() == .closed(.closedLocally))
     }
 
-    @Test func `closes at once when it may discard`() throws {
+    @Test func `a discarding close drops the queued data and closes immediately`() throws {
         let server = try Server()
         let peer = try RawPeer(port: server.port, receiveBuffer: 4_096)
         let (carried, recorder) = try server.accepted.take()
@@ -283,7 +293,7 @@ struct SendingTests {
         #expect(try server.loops[0].run { carried.connection.unsentByteCount } == 0)
     }
 
-    @Test func `writes many small answers of a turn in few calls`() throws {
+    @Test func `many small responses to pipelined requests arrive complete and in order`() throws {
         let server = try Server(prepare: { recorder, _ in
             recorder.onFrames = { frames, connection in
                 for frame in frames { connection.send([.bytes(frame.framed)]) }
@@ -296,7 +306,7 @@ struct SendingTests {
         #expect((peer.receive(stream.count) == stream) as Bool)
     }
 
-    @Test func `survives a peer that goes while much is queued`() throws {
+    @Test func `a peer reset with a large send queue closes the connection with an error`() throws {
         let server = try Server()
         let peer = try RawPeer(port: server.port, receiveBuffer: 4_096)
         let (carried, recorder) = try server.accepted.take()

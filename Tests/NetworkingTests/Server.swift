@@ -5,7 +5,7 @@ import Testing
 @testable import Networking
 @testable import Platform
 
-/// A listener on a free port of this machine, and the loops it uses.
+/// A test server: a listener on a free local port and its event loops.
 final class Server: Sendable {
     let loops: [RunningLoop]
     let transport: LinuxTransport
@@ -35,7 +35,7 @@ final class Server: Sendable {
         }
     }
 
-    /// Connects from this process through the transport itself.
+    /// Opens a client connection through this server's transport.
     func connect(
         _ options: SocketOptions = SocketOptions(framing: Server.framing),
         host: String = "127.0.0.1",
@@ -55,7 +55,7 @@ final class Server: Sendable {
 }
 
 extension SharedBytes {
-    /// The bytes with Kafka's length before them.
+    /// The bytes with Kafka's 4-byte length prefix.
     var framed: SharedBytes {
         var writer = ByteWriter(capacity: count + 4)
         writer.int32(Int32(count))

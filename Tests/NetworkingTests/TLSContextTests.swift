@@ -6,7 +6,7 @@ import Testing
 @testable import Networking
 @testable import Platform
 
-@Suite("Keys and certificates")
+@Suite("TLS key stores and trust stores")
 struct TLSContextTests {
     let certificates: Certificates
 
@@ -21,7 +21,7 @@ struct TLSContextTests {
         return "none"
     }
 
-    @Test func `are read from every kind of store`() throws {
+    @Test func `valid PEM and PKCS12 stores load and invalid stores are rejected`() throws {
         try certificates.make("node")
         let path = certificates.path
         try certificates.run(
@@ -59,7 +59,7 @@ struct TLSContextTests {
         }
     }
 
-    @Test func `in Java's old format are refused with the remedy`() throws {
+    @Test func `a JKS store or a wrong store type is rejected with a remedy in the error`() throws {
         try certificates.run("printf '\\376\\355\\376\\355\\000\\000' > old.jks")
         let words = fault(
             certificates.settings(.pkcs12File("\(certificates.path)/old.jks", password: "x")))
@@ -68,7 +68,9 @@ struct TLSContextTests {
         #expect(fault(text).contains("is PEM"))
     }
 
-    @Test func `that others of the same settings would not believe are refused`() throws {
+    @Test func `an inter-node certificate is rejected if the node's own trust store rejects it`()
+        throws
+    {
         let stranger = try Certificates()
         var settings = stranger.settings(try certificates.make("node"))
         #expect(fault(settings) == "none")
@@ -76,7 +78,7 @@ struct TLSContextTests {
         #expect(fault(settings).contains("ssl.truststore"))
     }
 
-    @Test func `come with suites that exist`() throws {
+    @Test func `unknown cipher suites and suites for disabled TLS versions are rejected`() throws {
         var settings = certificates.settings(try certificates.make("node"))
         settings.cipherSuites = [
             "TLS_AES_256_GCM_SHA384", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
@@ -99,7 +101,9 @@ struct TLSContextTests {
         #expect(warning.contains("TLS_NOTHING, SSL_RSA_WITH_3DES_EDE_CBC_SHA."))
     }
 
-    @Test func `are renewed for connections to come, under the same name`() throws {
+    @Test func `reloading a key store rejects a changed subject or removed alternative names`()
+        throws
+    {
         let names = "DNS:localhost,IP:127.0.0.1"
         let settings = certificates.settings(try certificates.make("node", names: names))
         let context = try context(settings)
@@ -113,7 +117,7 @@ struct TLSContextTests {
             SocketOptions(framing: Server.framing, tls: context), host: "localhost")
         #expect(try first.events.take() == .connected)
 
-        // The same file with another certificate, and the same settings.
+        // Replace the certificate in the same file without changing the settings.
         try certificates.make("node", names: names + ",DNS:more")
         #expect(try renew(settings) == "renewed")
         #expect(try renew(settings) == "unchanged")

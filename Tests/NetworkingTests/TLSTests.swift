@@ -6,7 +6,7 @@ import Testing
 @testable import Networking
 @testable import Platform
 
-@Suite("An encrypted connection")
+@Suite("TLS connections")
 struct TLSTests {
     let certificates: Certificates
     let node: TLSSettings
@@ -30,7 +30,7 @@ struct TLSTests {
         }
     }
 
-    /// Why a connection with `client` to a server with `server` ended, at the client.
+    /// Connects with the given client and server settings, and returns the error with which each side closed.
     private func refusal(
         _ client: TLSSettings, by server: TLSSettings, host: String = "localhost"
     ) throws -> (client: NetworkError?, server: NetworkError?) {
@@ -50,7 +50,7 @@ struct TLSTests {
         return error
     }
 
-    /// The next `count` frames, whatever else happens meanwhile.
+    /// Returns the next `count` frames, skipping `connected` and `drained` events.
     private func frames(_ count: Int, of recorder: Recorder) throws -> [SharedBytes] {
         var all: [SharedBytes] = []
         while all.count < count {
@@ -63,7 +63,7 @@ struct TLSTests {
         return all
     }
 
-    @Test func `carries frames both ways, small and large`() throws {
+    @Test func `a TLS connection carries small and large frames in both directions`() throws {
         let server = try Server(try options(node), prepare: Self.echo)
         let (client, recorder) = try server.connect(
             try options(certificates.settings()), host: "localhost")
@@ -80,7 +80,7 @@ struct TLSTests {
         #expect(try end(of: try server.accepted.take().recorder) == .closedByPeer)
     }
 
-    @Test func `sends files in order, from memory and from the disk`() throws {
+    @Test func `cached and uncached file regions are sent in order over TLS`() throws {
         let server = try Server(try options(node))
         let (_, recorder) = try server.connect(
             try options(certificates.settings()), host: "localhost")
@@ -105,7 +105,9 @@ struct TLSTests {
         }
     }
 
-    @Test func `is refused to a plaintext client, and its owner told what to do`() throws {
+    @Test func `a TLS listener rejects a plaintext client with an error naming security.protocol`()
+        throws
+    {
         let server = try Server(try options(node))
         let peer = try RawPeer(port: server.port)
         peer.send([0, 0, 0, 20, 0, 18, 0, 4] + [UInt8](repeating: 0, count: 16))
@@ -115,7 +117,8 @@ struct TLSTests {
         #expect(error?.reason.contains("security.protocol must be SSL") == true)
     }
 
-    @Test func `is not had with a plaintext server`() throws {
+    @Test func `a TLS client fails against a plaintext server with a hint about plaintext`() throws
+    {
         let server = try Server(SocketOptions(framing: .lengthPrefixed(limit: 1 << 20)))
         let (_, recorder) = try server.connect(
             try options(certificates.settings()), host: "localhost")
@@ -124,7 +127,9 @@ struct TLSTests {
         #expect(error?.reason.contains("plaintext") == true)
     }
 
-    @Test func `is had only with whom the certificate names`() throws {
+    @Test func `a host name mismatch fails the TLS handshake unless verification is disabled`()
+        throws
+    {
         let other = certificates.settings(try certificates.make("other", names: "DNS:elsewhere"))
         let refused = try refusal(certificates.settings(), by: other)
         #expect(refused.client?.reason.contains("hostname mismatch") == true)
@@ -139,7 +144,7 @@ struct TLSTests {
         #expect(try recorder.events.take() == .connected)
     }
 
-    @Test func `is refused with an expired certificate, or one of an unknown authority`() throws {
+    @Test func `an expired certificate or an unknown CA fails the TLS handshake`() throws {
         let old = certificates.settings(try certificates.make("old", days: -1))
         #expect(
             try refusal(certificates.settings(), by: old).client?.reason.contains("expired") == true
@@ -151,7 +156,9 @@ struct TLSTests {
     }
 
     @Test(arguments: TLSSettings.Version.allCases)
-    func `tells the server who connects, where that is required`(version: TLSSettings.Version)
+    func `mutual TLS requires a client certificate and exposes its subject`(
+        version: TLSSettings.Version
+    )
         throws
     {
         var strict = node
@@ -174,7 +181,7 @@ struct TLSTests {
         #expect(refused.server?.reason.contains("did not return a certificate") == true)
     }
 
-    @Test func `ends if the handshake does not`() throws {
+    @Test func `an incomplete TLS handshake times out`() throws {
         let server = try Server(try options(node, connectTimeout: .milliseconds(50)))
         let peer = try RawPeer(port: server.port)
         peer.send([0x16, 3, 1])
@@ -182,7 +189,7 @@ struct TLSTests {
         #expect(peer.receive(1) ?? [] == [])
     }
 
-    @Test func `moves to another loop, and goes on there`() throws {
+    @Test func `a TLS connection keeps working after it moves to another loop`() throws {
         let server = try Server(try options(node), loops: 2)
         let (client, _) = try server.connect(
             try options(certificates.settings()), host: "localhost")
@@ -199,7 +206,7 @@ struct TLSTests {
         #expect(try frames(2, of: next) == [[1], [2]])
     }
 
-    @Test func `waits for a peer that reads slowly, and loses nothing`() throws {
+    @Test func `no TLS data is lost when the peer reads slowly`() throws {
         let server = try Server(try options(node))
         let (client, recorder) = try server.connect(
             try options(certificates.settings()), host: "localhost")

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Patterns
 
-@Suite("A pattern of topics")
+@Suite("TopicPattern")
 struct TopicPatternTests {
     private let names = ["orders", "orders-eu", "billing", "bill\u{e9}"]
 
@@ -10,7 +10,7 @@ struct TopicPatternTests {
         try TopicPattern.compile(pattern).matching(names)
     }
 
-    @Test func `matches whole names`() throws {
+    @Test func `a topic pattern must match the entire name`() throws {
         #expect(try found("orders.*", names) == ["orders", "orders-eu"])
         #expect(try found("order", names) == [])
         #expect(try found("orders|billing", names) == ["orders", "billing"])
@@ -19,11 +19,12 @@ struct TopicPatternTests {
     }
 
     @Test(arguments: ["(", "[a", "a**", "(?=x)", "\\1", "a{1001}"])
-    func `is refused where it is not RE2's language`(text: String) {
+    func `a topic pattern with invalid RE2 syntax is rejected`(text: String) {
         #expect(throws: PatternError.self) { _ = try found(text, ["x"]) }
     }
 
-    @Test func `has limits of length, memory and work`() throws {
+    @Test func `a topic pattern that exceeds the length, memory or work limit is rejected`() throws
+    {
         let long = String(repeating: "a", count: TopicPattern.lengthMax + 1)
         #expect(throws: PatternError.tooLong(limit: TopicPattern.lengthMax)) {
             _ = try found(long, ["x"])
@@ -38,7 +39,7 @@ struct TopicPatternTests {
         #expect(try found("a*", many).count == 20_000)
     }
 
-    @Test func `takes no longer for what makes others go back and forth`() throws {
+    @Test func `a pattern that would cause catastrophic backtracking still finishes`() throws {
         let pattern = try TopicPattern.compile("(a*)*b")
         let isMatch = pattern.matches(String(repeating: "a", count: 200))
         #expect(!isMatch)

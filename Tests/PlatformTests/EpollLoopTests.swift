@@ -6,9 +6,9 @@ import Testing
 
 @testable import Platform
 
-@Suite("A loop of Linux")
+@Suite("EpollLoop")
 struct EpollLoopTests {
-    @Test func `runs what many threads post, each thread's in order`() throws {
+    @Test func `the event loop runs tasks from many threads in per-thread order`() throws {
         let running = try RunningLoop()
         let loop = running.loop
         let threads = 8
@@ -29,7 +29,8 @@ struct EpollLoopTests {
         #expect(seen.withLock { $0 } == [[Int]](repeating: Array(0..<posts), count: threads))
     }
 
-    @Test func `tells the time of the turn, and that of the moment`() throws {
+    @Test func `the cached loop time is fixed within an iteration while the clock advances`() throws
+    {
         let running = try RunningLoop()
         let loop = running.loop
         let hasPassed = try running.run {
@@ -40,12 +41,12 @@ struct EpollLoopTests {
         #expect(hasPassed)
     }
 
-    @Test func `wakes for each post when it sleeps`() throws {
+    @Test func `a sleeping event loop wakes up for every posted task`() throws {
         let running = try RunningLoop()
         for index in 0..<2_000 { #expect(try running.run { index } == index) }
     }
 
-    @Test func `runs in order what another gathers for it and what wakes it at once`() throws {
+    @Test func `batched and immediate posts from another loop run in posting order`() throws {
         let (sender, receiver) = (try RunningLoop(), try RunningLoop())
         let loop = receiver.loop
         for round in 0..<500 {
@@ -63,8 +64,10 @@ struct EpollLoopTests {
         }
     }
 
-    /// Before the loop has read its letters, and after.
-    @Test func `reads what it has written to itself, at whatever point of a turn`() throws {
+    /// Covers tasks posted both before and after the loop drains its mailbox.
+    @Test func `the event loop runs tasks that it posts to itself in any phase of an iteration`()
+        throws
+    {
         let running = try RunningLoop()
         let (loop, came) = (running.loop, Inbox<Int>())
         let descriptor = try OwnedDescriptor(opening: martlet_eventfd())
@@ -90,7 +93,9 @@ struct EpollLoopTests {
         withExtendedLifetime(descriptor) {}
     }
 
-    @Test func `is woken by who has no loop, and by the last words of a loop`() throws {
+    @Test func `a batched post wakes the target when sent from a plain thread or a stopping loop`()
+        throws
+    {
         let receiver = try RunningLoop()
         let loop = receiver.loop
         let came = Inbox<Int>()
@@ -106,14 +111,14 @@ struct EpollLoopTests {
         #expect(try came.take() == 2)
     }
 
-    @Test func `knows its own thread`() throws {
+    @Test func `isCurrent is true only on the thread that runs the event loop`() throws {
         let running = try RunningLoop()
         let loop = running.loop
         #expect(!loop.isCurrent)
         #expect(try running.run { loop.isCurrent })
     }
 
-    @Test func `runs work posted before it starts`() throws {
+    @Test func `tasks posted before the event loop starts run after it starts`() throws {
         let loop = try EpollLoop(name: "late")
         let done = Inbox<Int>()
         loop.post { done.put(1) }
@@ -123,7 +128,9 @@ struct EpollLoopTests {
         loop.join()
     }
 
-    @Test func `fires timers by deadline, equal ones by arming, disarmed ones never`() throws {
+    @Test func `timers fire in deadline order, ties in scheduling order, and never if canceled`()
+        throws
+    {
         let running = try RunningLoop()
         let loop = running.loop
         let fired = Inbox<Int>()
@@ -141,7 +148,7 @@ struct EpollLoopTests {
         #expect(try fired.take(4) == [1, 2, 3, 4])
     }
 
-    @Test func `never fires early`() throws {
+    @Test func `a timer never fires before its deadline`() throws {
         let running = try RunningLoop()
         let loop = running.loop
         let fired = Inbox<Duration>()
@@ -154,12 +161,13 @@ struct EpollLoopTests {
         for late in try fired.take(4) { #expect(late >= .zero) }
     }
 
-    @Test func `runs end-of-turn work once, after the letters of the turn`() throws {
+    @Test func `end-of-iteration tasks run once, after the posted tasks of that iteration`() throws
+    {
         let running = try RunningLoop()
         let loop = running.loop
         let order = Inbox<String>()
         try running.run {
-            // Both letters are in the box before the next turn begins.
+            // Both tasks are queued before the next iteration starts.
             loop.post {
                 loop.atEndOfTurn {
                     order.put("end")
@@ -172,7 +180,9 @@ struct EpollLoopTests {
         #expect(try order.take(4) == ["first", "second", "end", "end of the end"])
     }
 
-    @Test func `goes on turning when end-of-turn work asks for itself for ever`() throws {
+    @Test func `an end-of-iteration task that reschedules itself does not starve the event loop`()
+        throws
+    {
         let running = try RunningLoop()
         let loop = running.loop
         let rounds = Tally()
@@ -185,7 +195,7 @@ struct EpollLoopTests {
         #expect(rounds.value > 10)
     }
 
-    @Test func `keeps time within a turn`() throws {
+    @Test func `the event loop's current time does not change during a task`() throws {
         let running = try RunningLoop()
         let loop = running.loop
         let (a, b, wall) = try running.run {
@@ -197,7 +207,7 @@ struct EpollLoopTests {
         #expect(wall.rawValue > 1_700_000_000_000)
     }
 
-    @Test func `lets go of everything when it stops`() throws {
+    @Test func `stopping the event loop releases the closures of pending timers`() throws {
         final class Held: Sendable {
             let gone: Inbox<Int>
             let number: Int
@@ -216,7 +226,7 @@ struct EpollLoopTests {
         #expect(try gone.take() == 1)
     }
 
-    @Test func `traps when touched from outside`() async {
+    @Test func `scheduling a timer from outside the event loop traps`() async {
         await #expect(processExitsWith: .failure) {
             let loop = try EpollLoop(name: "strict")
             try loop.start()

@@ -2,7 +2,7 @@ import Model
 import Ports
 import Testing
 
-@Suite("The line of a flusher")
+@Suite("FlushQueue")
 final class FlushQueueTests {
     private var queue = FlushQueue()
     private let loop: RunningLoop
@@ -18,7 +18,8 @@ final class FlushQueueTests {
         queue.begin(at: Instant(nanoseconds: nanoseconds))
     }
 
-    @Test func `has sixteen files synced at once, and those that wait together`() throws {
+    @Test func `up to 16 files are synced concurrently and further requests form one group`() throws
+    {
         ask(0..<15)
         let first = try #require(begin())
         ask(15..<16)
@@ -30,7 +31,8 @@ final class FlushQueueTests {
         #expect(begin()?.requests.count == 2 && !queue.isWaiting)
     }
 
-    @Test func `has a large group run alone, and nothing pass it`() throws {
+    @Test func `a large sync group runs exclusively and later requests do not overtake it`() throws
+    {
         ask(0..<1)
         let small = try #require(begin())
         ask(1..<20)
@@ -42,7 +44,7 @@ final class FlushQueueTests {
         #expect(begin() == nil)
     }
 
-    @Test func `has no file synced twice at a time`() throws {
+    @Test func `a file is never synced by two requests concurrently`() throws {
         ask(0..<2)
         let first = try #require(begin())
         ask(1..<3)
@@ -51,7 +53,7 @@ final class FlushQueueTests {
         #expect(begin() != nil)
     }
 
-    @Test func `has work wait for all syncs before it, and run alone`() throws {
+    @Test func `a blocking flusher task waits for earlier syncs and runs exclusively`() throws {
         ask(0..<1)
         let first = try #require(begin())
         queue.add {}
@@ -68,7 +70,9 @@ final class FlushQueueTests {
         #expect(begin() == nil)
     }
 
-    @Test func `is busy since its oldest sync began, and not with other work`() throws {
+    @Test func `busySince is the start of the oldest running sync and ignores blocking tasks`()
+        throws
+    {
         ask(0..<1)
         let first = try #require(begin(at: 10))
         ask(1..<2)

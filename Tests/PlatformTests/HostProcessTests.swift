@@ -3,9 +3,9 @@ import Testing
 
 @testable import Platform
 
-@Suite("The process")
+@Suite("HostProcess")
 struct HostProcessTests {
-    @Test func `knows itself`() throws {
+    @Test func `the process reports its resource usage, host name and executable path`() throws {
         let facts = try HostProcess.facts()
         #expect(facts.residentBytes > 1 << 20)
         #expect(facts.cpuTime > .zero)
@@ -17,7 +17,7 @@ struct HostProcessTests {
         #expect(try HostProcess.executablePath().hasPrefix("/"))
     }
 
-    @Test func `starts others and hears how they end`() throws {
+    @Test func `waiting for a child process returns its exit code or terminating signal`() throws {
         func shell(_ script: String) throws -> ChildProcess {
             try ChildProcess(path: "/bin/sh", arguments: ["sh", "-c", script])
         }
@@ -33,7 +33,7 @@ struct HostProcessTests {
         }
     }
 
-    @Test func `hears signals on a thread of its own`() async {
+    @Test func `watched signals reach the handler and SIGPIPE can be ignored`() async {
         await #expect(processExitsWith: .exitCode(42)) {
             let heard = Inbox<Signal>()
             try Signals.watch([.terminate, .hangUp]) { heard.put($0) }
@@ -47,8 +47,8 @@ struct HostProcessTests {
         }
     }
 
-    /// As `nohup` starts a program; what it starts outlives the terminal too.
-    @Test func `does not hear of a terminal that it is to outlive`() async {
+    /// `nohup` starts programs with SIGHUP ignored. Their child processes must ignore it too.
+    @Test func `SIGHUP stays ignored if it was ignored at startup`() async {
         await #expect(processExitsWith: .exitCode(42)) {
             _ = signal(SIGHUP, SIG_IGN)
             let heard = Inbox<Signal>()

@@ -1,7 +1,7 @@
 import Dispatch
 import Synchronization
 
-/// Where other threads put what a test waits for. A wait that nobody ends fails after a while.
+/// A blocking queue through which other threads pass values to a test. `take` throws after a 30-second timeout.
 final class Inbox<Element: Sendable>: Sendable {
     struct NothingCame: Error {}
 

@@ -6,7 +6,7 @@ import Testing
 
 @testable import Platform
 
-@Suite("The file system of Linux")
+@Suite("LinuxFileSystem")
 struct LinuxFileSystemTests {
     let directory = TemporaryDirectory()
     var files: LinuxFileSystem { directory.files }
@@ -16,7 +16,9 @@ struct LinuxFileSystemTests {
         return nil
     }
 
-    @Test func `lists by name and tells directories apart, links too`() throws {
+    @Test func `a directory listing is sorted by name and follows symlinks to detect directories`()
+        throws
+    {
         try files.createDirectory(directory.path("b/c/d"), withParents: true)
         _ = try files.open(directory.path("a"), .create)
         #expect(Kernel.link(directory.path("z"), to: directory.path("b")))
@@ -31,7 +33,8 @@ struct LinuxFileSystemTests {
         try files.createDirectory(directory.path("b/c/d"), withParents: true)
     }
 
-    @Test func `opens as asked`() throws {
+    @Test func `each open mode creates, truncates or write-protects the file as specified`() throws
+    {
         let path = directory.path("f")
         #expect(kind { _ = try files.open(path, .read) } == .notFound)
         #expect(kind { _ = try files.open(path, .readWrite) } == .notFound)
@@ -42,7 +45,7 @@ struct LinuxFileSystemTests {
         #expect(try files.open(path, .replace).size() == 0)
     }
 
-    @Test func `reads text as Java does, of a pipe too`() throws {
+    @Test func `text is read from files and pipes as UTF-8 with a Latin-1 fallback`() throws {
         let path = directory.path("text")
         try files.open(path, .create).write([SharedBytes(utf8: "a=größe")], at: 0)
         #expect(try files.text(of: path) == "a=größe")
@@ -62,7 +65,7 @@ struct LinuxFileSystemTests {
         #expect(kind { _ = try files.text(of: directory.path("missing")) } == .notFound)
     }
 
-    @Test func `removes a tree but not what links in it lead to`() throws {
+    @Test func `removing a directory tree does not follow symlinks`() throws {
         try files.createDirectory(directory.path("keep"), withParents: true)
         _ = try files.open(directory.path("keep/file"), .create)
         try files.createDirectory(directory.path("tree/deep"), withParents: true)
@@ -75,7 +78,7 @@ struct LinuxFileSystemTests {
     }
 
     @Test(arguments: [false, true])
-    func `removes a large file, and leaves it to who reads it`(isRead: Bool) throws {
+    func `removing a large file leaves its content intact for an open reader`(isRead: Bool) throws {
         let path = directory.path("large")
         let part = SharedBytes([UInt8](repeating: 7, count: 1 << 20))
         let count = 40
@@ -91,8 +94,8 @@ struct LinuxFileSystemTests {
         }
     }
 
-    /// The program of a running process cannot be opened for writing.
-    @Test func `removes a large file that it may not open`() throws {
+    /// The executable of a running process cannot be opened for writing.
+    @Test func `a large file is removed even if it cannot be opened for writing`() throws {
         let (path, pipe) = (directory.path("program"), directory.path("pipe"))
         let program = try files.bytes(of: "/bin/cat")
         let padding = [UInt8](repeating: 0, count: 9 << 20)
@@ -109,7 +112,7 @@ struct LinuxFileSystemTests {
         #expect(!files.exists(path))
     }
 
-    @Test func `knows when a file was written`() throws {
+    @Test func `lastWritten returns a file's modification time`() throws {
         let before = Timestamp(Int64(time(nil)) * 1_000 - 2_000)
         let path = directory.path + "/a"
         try files.open(path, .create).write([SharedBytes([1])], at: 0)
@@ -118,7 +121,7 @@ struct LinuxFileSystemTests {
         #expect(kind { _ = try files.lastWritten(path + "b") } == .notFound)
     }
 
-    @Test func `renames over an existing file`() throws {
+    @Test func `renaming a file replaces an existing destination`() throws {
         try files.open(directory.path("new"), .create).write([[7]], at: 0)
         try files.open(directory.path("old"), .create).write([[1, 1]], at: 0)
         try files.rename(directory.path("new"), to: directory.path("old"))
@@ -127,7 +130,7 @@ struct LinuxFileSystemTests {
         #expect(!files.exists(directory.path("new")))
     }
 
-    @Test func `names each failure`() throws {
+    @Test func `failed file operations report the matching error kind`() throws {
         let missing = directory.path("missing")
         #expect(kind { try files.remove(missing) } == .notFound)
         #expect(kind { _ = try files.list(missing) } == .notFound)
@@ -150,7 +153,7 @@ struct LinuxFileSystemTests {
         #expect(error.description == "write /x: No space left on device")
     }
 
-    @Test func `locks a directory for one user`() throws {
+    @Test func `a directory cannot be locked again until its lock is released`() throws {
         let lock = try files.lock(directory.path)
         do {
             _ = try files.lock(directory.path)
@@ -166,7 +169,7 @@ struct LinuxFileSystemTests {
     }
 
     @Test(.enabled(if: geteuid() == 0, "mounting needs root"))
-    func `says so when the disk is full, and goes on when space returns`() throws {
+    func `writes fail with noSpace on a full disk and succeed once space is freed`() throws {
         let mount = directory.path("small")
         try files.createDirectory(mount, withParents: true)
         guard Kernel.mountMemory(mount, bytes: 64 << 10) else { return }

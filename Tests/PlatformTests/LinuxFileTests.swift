@@ -7,7 +7,7 @@ import Testing
 
 @testable import Platform
 
-@Suite("A file of Linux")
+@Suite("LinuxFile")
 struct LinuxFileTests {
     let directory = TemporaryDirectory()
     var files: LinuxFileSystem { directory.files }
@@ -16,7 +16,7 @@ struct LinuxFileTests {
         try files.open(directory.path(name), .create)
     }
 
-    @Test func `gives back what was written, whatever the parts`() throws {
+    @Test func `a vectored write of many buffers reads back unchanged`() throws {
         let file = try make()
         var random = PRNG(seed: 7)
         var expected: [UInt8] = []
@@ -32,7 +32,7 @@ struct LinuxFileTests {
         #expect(try file.read(at: 100, count: 50).array == Array(expected[100..<150]))
     }
 
-    @Test func `reads less only at its end`() throws {
+    @Test func `a read returns fewer bytes than requested only at the end of the file`() throws {
         let file = try make()
         try file.write([[1, 2, 3]], at: 0)
         #expect(try file.read(at: 1, count: 10).array == [2, 3])
@@ -42,7 +42,7 @@ struct LinuxFileTests {
         #expect(try file.read(at: 0, count: 0).isEmpty)
     }
 
-    @Test func `overwrites in the middle and extends with zeros`() throws {
+    @Test func `a file can be overwritten in place, extended with zeros and truncated`() throws {
         let file = try make()
         try file.write([[1, 2, 3, 4]], at: 0)
         try file.write([[9], [], [8]], at: 1)
@@ -52,7 +52,7 @@ struct LinuxFileTests {
         #expect(try file.size() == 2)
     }
 
-    @Test func `reserves blocks without growing`() throws {
+    @Test func `preallocation reserves disk blocks without changing the file size`() throws {
         let file = try make()
         try file.write([[1]], at: 0)
         try file.preallocate(upTo: 1 << 20)
@@ -61,7 +61,7 @@ struct LinuxFileTests {
         #expect(Kernel.allocatedBytes(file.path) >= 1 << 20)
     }
 
-    @Test func `is resident once written, and not once the cache let go of it`() throws {
+    @Test func `a range is resident after a write and not after page cache eviction`() throws {
         let file = try make()
         let mebibyte = SharedBytes([UInt8](repeating: 5, count: 1 << 20))
         try file.write([mebibyte], at: 0)
@@ -74,8 +74,8 @@ struct LinuxFileTests {
         #expect(file.isResident(at: 0, count: 1 << 20))
     }
 
-    /// Kernels before 6.5 cannot count cached pages; what serves there has to say the same.
-    @Test func `is mapped where it is cached`() throws {
+    /// Kernels before 6.5 have no `cachestat`, so the fallback check must give the same results.
+    @Test func `the fallback page cache residency check agrees with the primary check`() throws {
         let file = try makeCold()
         let raw = unsafe open(file.path, O_RDONLY)
         defer { close(raw) }
@@ -88,12 +88,12 @@ struct LinuxFileTests {
             #expect(martlet_is_cached(raw, offset, count) == isRead)
             #expect(martlet_is_mapped(raw, offset, count) == isRead)
         }
-        // More pages than one call tells of.
+        // Use more pages than a single system call reports on.
         try file.write([SharedBytes([UInt8](repeating: 5, count: 5 << 20))], at: 0)
         #expect(martlet_is_mapped(raw, 1, (5 << 20) - 1) == 1)
     }
 
-    /// A watched file of a mebibyte of which nothing is in memory.
+    /// Creates a 1 MiB file with `watchDisk` enabled and evicts it from the page cache.
     private func makeCold() throws -> any File {
         let file = try make()
         file.watchDisk()
@@ -104,7 +104,7 @@ struct LinuxFileTests {
         return file
     }
 
-    @Test func `brings nothing into memory but what is asked for, if it is watched`() throws {
+    @Test func `watchDisk disables read-ahead, so only the requested pages are cached`() throws {
         let file = try makeCold()
         #expect(try file.read(at: 4096, count: 4096).count == 4096)
         file.noteChecked(4096..<8192)
@@ -113,23 +113,23 @@ struct LinuxFileTests {
         #expect(!file.isResident(at: 8192, count: 4096))
     }
 
-    @Test func `is not resident where what came from the disk was not checked`() throws {
+    @Test func `data read from disk is not reported as resident until it is verified`() throws {
         let file = try makeCold()
         #expect(try file.read(at: 100, count: 10_000).count == 10_000)
         #expect(!file.isResident(at: 100, count: 10_000))
-        // What shares a page with what was checked is as unknown as before.
+        // Bytes that only share a page with a verified range remain unverified.
         file.noteChecked(100..<10_100)
         #expect(file.isResident(at: 100, count: 10_000))
         #expect(!file.isResident(at: 0, count: 100))
         #expect(!file.isResident(at: 10_100, count: 1))
-        // Read once more, now from memory, and checked.
+        // Read the next bytes, which are now cached, and mark them as verified.
         #expect(try file.read(at: 10_100, count: 2_000).count == 2_000)
         file.noteChecked(10_100..<12_100)
         #expect(file.isResident(at: 10_100, count: 2_000))
         #expect(file.isResident(at: 100, count: 12_000))
     }
 
-    @Test func `leaves nothing unchecked in memory when it is closed`() throws {
+    @Test func `closing a file evicts its unverified pages from the page cache`() throws {
         let file = try makeCold()
         _ = try file.read(at: 0, count: 1 << 20)
         file.noteChecked(0..<(1 << 19))
@@ -139,7 +139,7 @@ struct LinuxFileTests {
         #expect(!again.isResident(at: 1 << 19, count: 1 << 19))
     }
 
-    @Test func `fails after close, which may come twice`() throws {
+    @Test func `closing a file is idempotent and later operations fail`() throws {
         let file = try make()
         file.close()
         file.close()
@@ -149,7 +149,7 @@ struct LinuxFileTests {
         #expect(!file.isResident(at: 0, count: 1))
     }
 
-    @Test func `stays open for a use that outlasts close`() throws {
+    @Test func `a FileUse keeps the descriptor open after the file is closed`() throws {
         let file = try #require(try make() as? LinuxFile)
         try file.write([[1, 2]], at: 0)
         var use = file.use()
@@ -167,7 +167,7 @@ struct LinuxFileTests {
         }
     }
 
-    @Test func `closes its descriptor once when many threads use and close it`() throws {
+    @Test func `a resource is released exactly once when many threads use and close it`() throws {
         for _ in 0..<200 {
             let count = Tally()
             let uses = SharedUseCount()

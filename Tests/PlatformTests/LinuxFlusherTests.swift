@@ -5,7 +5,7 @@ import Testing
 
 @testable import Platform
 
-@Suite("The flusher")
+@Suite("LinuxFlusher")
 struct LinuxFlusherTests {
     let directory = TemporaryDirectory()
 
@@ -13,7 +13,7 @@ struct LinuxFlusherTests {
         try (0..<count).map { try directory.files.open(directory.path("f\($0)"), .create) }
     }
 
-    /// A file that counts its syncs, each of which waits for leave.
+    /// A fake file that counts its syncs. Each sync blocks until the test puts its result in `leave`.
     final class SlowFile: File {
         let path = "/slow"
         let begun = Inbox<Void>()
@@ -36,7 +36,8 @@ struct LinuxFlusherTests {
         func close() {}
     }
 
-    @Test(arguments: [1, 3, 100]) func `completes on the loop that asked`(count: Int) throws {
+    @Test(arguments: [1, 3, 100]) func `a sync completes on the requesting loop`(count: Int) throws
+    {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path)
         let files = try make(count)
@@ -48,7 +49,9 @@ struct LinuxFlusherTests {
         #expect(isOnLoop)
     }
 
-    @Test(arguments: [1, 3, 100]) func `tells each request its own failure`(count: Int) throws {
+    @Test(arguments: [1, 3, 100]) func `requests in one sync group fail independently`(count: Int)
+        throws
+    {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path)
         let good = try make(count)
@@ -57,7 +60,7 @@ struct LinuxFlusherTests {
         let slow = SlowFile()
         flusher.sync([slow], on: loop.loop) { _ in }
         try slow.begun.take()
-        // Both wait with the work for the sync under way, so they form one group.
+        // The blocking task makes both requests wait for the running sync, so they form one group.
         flusher.perform {}
         let done = Inbox<FileError?>()
         flusher.sync(good, on: loop.loop) { done.put($0) }
@@ -67,7 +70,7 @@ struct LinuxFlusherTests {
         #expect(try done.take()?.kind == .failed)
     }
 
-    @Test func `syncs all of a file system for many files, if little else is to be written`() {
+    @Test func `syncfs is used for more than 16 files unless there is too much dirty data`() {
         #expect(!SyncGroup.syncsAll(count: 16) { 0 })
         #expect(SyncGroup.syncsAll(count: 17) { 0 })
         #expect(SyncGroup.syncsAll(count: 17) { -5 }, "not known")
@@ -77,7 +80,7 @@ struct LinuxFlusherTests {
         #expect(!SyncGroup.syncsAll(count: 2000) { 2100 << 20 })
     }
 
-    @Test(arguments: [1, 100]) func `syncs directories with the files made in them`(count: Int)
+    @Test(arguments: [1, 100]) func `new files sync along with their directories`(count: Int)
         throws
     {
         let loop = try RunningLoop()
@@ -95,7 +98,7 @@ struct LinuxFlusherTests {
         #expect(try done.take() == nil)
     }
 
-    @Test func `tells of a directory that is not there to who asked for it`() throws {
+    @Test func `a missing directory fails only the sync request that names it`() throws {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path)
         let slow = SlowFile()
@@ -115,7 +118,7 @@ struct LinuxFlusherTests {
         #expect(try done.take() == nil)
     }
 
-    @Test func `serves what waits together, each file once`() throws {
+    @Test func `queued requests for the same file share one sync`() throws {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path)
         let slow = SlowFile()
@@ -135,7 +138,7 @@ struct LinuxFlusherTests {
         #expect(flusher.busySince == nil)
     }
 
-    @Test func `syncs the files of a request side by side`() throws {
+    @Test func `the files of one request are synced concurrently`() throws {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path)
         let files = (0..<FlushQueue.width).map { _ in SlowFile() }
@@ -147,7 +150,7 @@ struct LinuxFlusherTests {
         #expect(try done.take() == failure)
     }
 
-    @Test func `syncs more files than it has threads, each once`() throws {
+    @Test func `each file is synced once when there are more files than flusher threads`() throws {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path("no file system to sync"))
         let files = (0..<100).map { _ in SlowFile() }
@@ -158,7 +161,7 @@ struct LinuxFlusherTests {
         #expect(files.allSatisfy { $0.syncs.value == 1 })
     }
 
-    @Test func `does not have a file wait for the sync of another`() throws {
+    @Test func `a slow sync of one file does not delay the sync of another`() throws {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path)
         let slow = SlowFile()
@@ -173,7 +176,8 @@ struct LinuxFlusherTests {
         #expect(try done.take() == "slow")
     }
 
-    @Test func `runs work in order, after the syncs asked for before it`() throws {
+    @Test func `blocking flusher tasks run in order, after the syncs requested before them`() throws
+    {
         let loop = try RunningLoop()
         let flusher = LinuxFlusher(for: directory.path)
         let slow = SlowFile()
@@ -190,7 +194,7 @@ struct LinuxFlusherTests {
         #expect(try done.take(3) == ["first, syncs: 2", "second", "third, syncs: 2"])
     }
 
-    @Test func `finishes what was asked for before it goes`() throws {
+    @Test func `a deallocated flusher still finishes its queued tasks`() throws {
         let loop = try RunningLoop()
         let done = Inbox<Int>()
         do {

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Platform
 
-@Suite("Loops of a team")
+@Suite("EpollLoop teams")
 struct LoopTeamTests {
     private let (first, second): (RunningLoop, RunningLoop)
 
@@ -13,7 +13,7 @@ struct LoopTeamTests {
         (first, second) = (try RunningLoop(isInTeam: true), try RunningLoop(isInTeam: true))
     }
 
-    /// What the second loop is asked by the first: the answer, and whether the first one's thread found it.
+    /// Posts `body` from the first loop to the second. Returns its result and whether the first loop's thread ran it.
     private func ask<R: Sendable>(_ body: @escaping @Sendable () -> R) throws -> (
         R, wasHelped: Bool
     ) {
@@ -25,7 +25,7 @@ struct LoopTeamTests {
         return try came.take()
     }
 
-    /// Asks until the first loop's thread does the work, which it does as soon as the second one sleeps.
+    /// Repeats `ask` until the first loop's thread runs `body`, which happens once the second loop is asleep.
     private func askSleeping<R: Sendable>(_ body: @escaping @Sendable () -> R) throws -> R {
         for _ in 0..<10_000 {
             let (answer, wasHelped) = try ask(body)
@@ -34,7 +34,7 @@ struct LoopTeamTests {
         throw Inbox<R>.NothingCame()
     }
 
-    @Test func `work of one that sleeps is done by another's thread, as if it were its own`() throws
+    @Test func `a task for a sleeping loop runs on the sender's thread as the target loop`() throws
     {
         let (helper, helped) = (first.loop, second.loop)
         #expect(try askSleeping { helped.isCurrent && !helper.isCurrent })
@@ -42,7 +42,9 @@ struct LoopTeamTests {
         #expect(try second.run { helped.isCurrent && !helper.isCurrent })
     }
 
-    @Test func `a timer that is armed so wakes the loop's own thread`() throws {
+    @Test func `a timer scheduled from another loop's thread wakes the owning loop's thread`()
+        throws
+    {
         let (loop, fired) = (second.loop, Inbox<Duration>())
         for _ in 0..<20 {
             try askSleeping {
@@ -53,12 +55,12 @@ struct LoopTeamTests {
         }
     }
 
-    @Test func `one that is stopped so ends`() throws {
+    @Test func `a loop exits when its stop request runs on another loop's thread`() throws {
         let loop = second.loop
         try askSleeping {}
         _ = try ask { loop.stop() }
         loop.join()
-        // Nobody does its work any more.
+        // No other loop runs tasks for the stopped loop.
         let came = Inbox<Int>()
         first.loop.post {
             loop.postGathered { came.put(1) }
@@ -67,7 +69,7 @@ struct LoopTeamTests {
         #expect(try came.take() == 2)
     }
 
-    @Test func `nobody helps a loop of no team, or is helped by one`() throws {
+    @Test func `a loop outside a team never shares threads with other loops`() throws {
         let loner = try RunningLoop()
         for (asking, asked) in [(first.loop, loner.loop), (loner.loop, first.loop)] {
             let came = Inbox<Bool>()
@@ -81,8 +83,8 @@ struct LoopTeamTests {
         }
     }
 
-    @Test func `each has one thread at a time, and loses nothing`() throws {
-        /// Touched by its loop only, without a lock.
+    @Test func `team loops run on one thread at a time and lose no tasks`() throws {
+        /// A counter that only its own loop accesses, without a lock.
         final class Count: @unchecked Sendable { var value = 0 }
         let loops = try [first, second, RunningLoop(isInTeam: true), RunningLoop(isInTeam: true)]
         let counts = loops.map { _ in Count() }

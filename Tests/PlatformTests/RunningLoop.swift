@@ -1,6 +1,6 @@
 @testable import Platform
 
-/// A loop that runs as long as the test holds it.
+/// An event loop that runs until this object is deallocated.
 final class RunningLoop: Sendable {
     let loop: EpollLoop
 
@@ -11,11 +11,11 @@ final class RunningLoop: Sendable {
 
     deinit {
         loop.stop()
-        // The last holder may be work of the loop itself.
+        // A task on the loop may release the last reference, and a thread cannot join itself.
         if !loop.isCurrent { loop.join() }
     }
 
-    /// Runs `body` on the loop and waits for its answer.
+    /// Runs `body` on the loop and waits for its result.
     func run<R: Sendable>(_ body: @escaping @Sendable () -> R) throws -> R {
         let answer = Inbox<R>()
         loop.post { answer.put(body()) }

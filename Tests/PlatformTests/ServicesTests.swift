@@ -2,16 +2,17 @@ import Testing
 
 @testable import Platform
 
-@Suite("Entropy and workers")
+@Suite("LinuxEntropy and WorkerPool")
 struct ServicesTests {
-    @Test func `the kernel's numbers do not repeat`() {
+    @Test func `random numbers from the kernel do not repeat`() {
         let entropy = LinuxEntropy()
         var seen = Set<UInt64>()
         for _ in 0..<10_000 { seen.insert(entropy.next()) }
         #expect(seen.count == 10_000)
     }
 
-    @Test func `workers run everything, several at once, up to their limit`() throws {
+    @Test func `a worker pool runs tasks concurrently up to its limit and queues the rest`() throws
+    {
         let pool = WorkerPool(name: "test", threadsMax: 3)
         let begun = Inbox<Void>()
         let leave = Inbox<Void>()
@@ -23,7 +24,7 @@ struct ServicesTests {
                 done.put(index)
             }
         }
-        // All three run at once, or this would wait for ever.
+        // This times out unless all three tasks run concurrently.
         _ = try begun.take(3)
         for index in 3..<20 { pool.run { done.put(index) } }
         for _ in 0..<3 { leave.put(()) }

@@ -2,7 +2,7 @@ import Synchronization
 
 @testable import Platform
 
-/// A number that threads raise.
+/// A thread-safe counter.
 final class Tally: Sendable {
     private let number = Atomic<Int>(0)
     func add() { number.wrappingAdd(1, ordering: .sequentiallyConsistent) }

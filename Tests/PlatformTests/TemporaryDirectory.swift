@@ -2,7 +2,7 @@ import Ports
 
 @testable import Platform
 
-/// A directory of one test, removed with it.
+/// A temporary directory for one test, removed on deallocation.
 final class TemporaryDirectory {
     let path: String
     let files = LinuxFileSystem()

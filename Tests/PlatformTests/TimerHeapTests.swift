@@ -4,10 +4,10 @@ import Testing
 
 @testable import Platform
 
-@Suite("The heap of timers")
+@Suite("TimerHeap")
 struct TimerHeapTests {
     @Test(arguments: 0..<20 as Range<UInt64>)
-    func `gives what a sorted list gives`(seed: UInt64) {
+    func `the timer heap matches a sorted list under random operations`(seed: UInt64) {
         var random = PRNG(seed: seed)
         var heap = TimerHeap()
         var model: [(deadline: Int64, order: Int)] = []
@@ -44,7 +44,7 @@ struct TimerHeapTests {
         }
     }
 
-    @Test func `does not let an old id reach a new timer`() {
+    @Test func `canceling a stale timer ID does not cancel a new timer`() {
         var heap = TimerHeap()
         let old = heap.arm(at: .zero) {}
         heap.disarm(old)
@@ -53,7 +53,7 @@ struct TimerHeapTests {
         #expect(heap.count == 1)
     }
 
-    @Test func `leaves what was armed after the mark for later`() {
+    @Test func `popDue skips timers that were scheduled after the mark`() {
         var heap = TimerHeap()
         _ = heap.arm(at: .zero) {}
         let mark = heap.mark

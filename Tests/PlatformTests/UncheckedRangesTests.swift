@@ -3,9 +3,9 @@ import Testing
 
 @testable import Platform
 
-@Suite("The ranges of a file that nobody has checked")
+@Suite("UncheckedRanges")
 struct UncheckedRangesTests {
-    @Test func `become one where they touch, and part where a hole is cut`() {
+    @Test func `adjacent unverified ranges merge on insert and split on removal`() {
         var ranges = UncheckedRanges()
         ranges.insert(10..<20)
         ranges.insert(30..<40)
@@ -22,7 +22,7 @@ struct UncheckedRangesTests {
         #expect(ranges.isEmpty)
     }
 
-    @Test func `hold what a list of places holds`() {
+    @Test func `unverified ranges match a set of offsets under random operations`() {
         var (ranges, places) = (UncheckedRanges(), Set<Int64>())
         var random = PRNG(seed: 7)
         for _ in 0..<2_000 {
@@ -41,7 +41,7 @@ struct UncheckedRangesTests {
         }
     }
 
-    @Test func `are never more than so many: the nearest become one`() {
+    @Test func `the two closest unverified ranges merge when the range limit is exceeded`() {
         var ranges = UncheckedRanges()
         for index in 0..<UncheckedRanges.countMax {
             ranges.insert(Int64(index * 100)..<Int64(index * 100 + 10))

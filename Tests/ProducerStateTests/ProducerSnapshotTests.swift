@@ -6,10 +6,10 @@ import Testing
 
 @testable import ProducerState
 
-@Suite("A producer snapshot")
+@Suite("Producer snapshots")
 struct ProducerSnapshotTests {
-    /// Put together field by field after Kafka's schema: a producer with a batch, one known by a
-    /// marker only, and one with an open transaction.
+    /// A snapshot built field by field from Kafka's schema. It has a producer with a batch, one with only a marker, and
+    /// one with an open transaction.
     static let golden = bytes(
         """
         0001e726244f0000000300000000000012670003000000090000000000000078000000040000018b
@@ -31,7 +31,7 @@ struct ProducerSnapshotTests {
         try ProducerTable(snapshot: bytes, at: offset, expiration: .seconds(60), now: now)
     }
 
-    @Test func `is read and written as Kafka does`() throws {
+    @Test func `a producer snapshot round-trips in Kafka's format`() throws {
         let table = try load(Self.golden)
         #expect(table.mapEndOffset == 141 && table.count == 3)
         let first = try #require(table.entry(4711))
@@ -48,7 +48,9 @@ struct ProducerSnapshotTests {
         #expect(table.snapshot() == Self.golden)
     }
 
-    @Test func `still knows the last batch of a producer`() throws {
+    @Test func `a producer's last batch is detected as a duplicate after loading a snapshot`()
+        throws
+    {
         let table = try load(Self.golden)
         let repeated = dataBatch(4711, epoch: 3, sequence: 5, count: 5)
         guard case .duplicate(let old) = try table.check(repeated, origin: .client) else {
@@ -60,14 +62,14 @@ struct ProducerSnapshotTests {
         #expect(try table.check(wrapped, origin: .client) == .append)
     }
 
-    @Test func `leaves out who has expired`() throws {
+    @Test func `loading a snapshot omits expired producers`() throws {
         let table = try load(Self.golden, now: 1_700_000_060_500)
         #expect(table.sortedEntries.map(\.producerID) == [9000, 9001])
         let later = try load(Self.golden, now: 1_800_000_000_000)
         #expect(later.sortedEntries.map(\.producerID) == [9001], "its transaction is open")
     }
 
-    @Test func `that is damaged is refused whole`() {
+    @Test func `a corrupt or truncated producer snapshot is rejected`() {
         let golden = Self.golden.array
         for index in golden.indices {
             var bytes = golden
@@ -84,7 +86,7 @@ struct ProducerSnapshotTests {
         }
     }
 
-    @Test func `never traps, even with a right checksum`() {
+    @Test func `a corrupt producer snapshot with a valid CRC never causes a trap`() {
         var random = PRNG(seed: 98)
         for _ in 0..<5_000 {
             var bytes = Self.golden.array
@@ -103,7 +105,7 @@ struct ProducerSnapshotTests {
         }
     }
 
-    @Test func `of an empty table is ten bytes`() throws {
+    @Test func `the snapshot of an empty producer table is ten bytes long`() throws {
         let bytes = ProducerTable(expiration: .seconds(1), at: 5).snapshot()
         #expect(bytes.count == 10)
         #expect(try load(bytes, at: 5).count == 0)

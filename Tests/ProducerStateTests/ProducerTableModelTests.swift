@@ -6,7 +6,7 @@ import Testing
 
 @testable import ProducerState
 
-/// The rules told from the whole log, without any state: slow and plain.
+/// A slow, simple reference model that derives every result from the whole log.
 struct WholeLog {
     var batches: [(header: RecordBatchHeader, marker: EndTransactionMarker?)] = []
 
@@ -34,7 +34,7 @@ struct WholeLog {
         return first
     }
 
-    /// nil: refused.
+    /// Returns the expected validation result, or nil if the batch must be rejected.
     func verdict(_ header: RecordBatchHeader) -> ProducerTable.Verdict? {
         guard let epoch = epoch(header.producerID) else { return .append }
         let known = current(header.producerID)
@@ -72,10 +72,10 @@ struct WholeLog {
     }
 }
 
-@Suite("A producer table, held against the whole log")
+@Suite("ProducerTable model")
 struct ProducerTableModelTests {
     @Test(arguments: 0..<40 as Range<UInt64>)
-    func `decides as if it had read everything`(seed: UInt64) throws {
+    func `the producer table agrees with a model that rescans the whole log`(seed: UInt64) throws {
         var random = PRNG(seed: seed)
         var log = WholeLog()
         var table = ProducerTable(expiration: .seconds(1_000_000))
@@ -118,7 +118,7 @@ struct ProducerTableModelTests {
         try restart(table, log, ids, end: end)
     }
 
-    /// A repetition, the next batch, or something odd.
+    /// Generates a duplicate, the next batch in sequence, or a batch with an arbitrary sequence number.
     func header(
         _ id: ProducerID, _ epoch: Int16, _ log: WholeLog, _ end: Offset, _ random: inout PRNG
     ) -> RecordBatchHeader {
@@ -139,7 +139,7 @@ struct ProducerTableModelTests {
         )
     }
 
-    /// A snapshot, and a replay of the whole log, must know the producers as the table does.
+    /// Checks that loading a snapshot and replaying the whole log both reproduce the table's state.
     func restart(
         _ table: ProducerTable, _ log: WholeLog, _ ids: [ProducerID], end: Offset
     ) throws {

@@ -6,7 +6,7 @@ import Testing
 
 @testable import ProducerState
 
-/// The header of a data batch as it stands in a log.
+/// Returns the header of a data batch with its final offsets.
 func dataBatch(
     _ producerID: ProducerID = 1, epoch: Int16 = 0, at offset: Offset = 0, sequence: Int32,
     count: Int32 = 1, isTransactional: Bool = false, time: Timestamp = 0
@@ -22,7 +22,7 @@ func dataBatch(
     do { return try RecordBatchView(builder.finish()).header } catch { fatalError("\(error)") }
 }
 
-/// A marker as it stands in a log.
+/// Returns a transaction marker batch with its final offset.
 func markerBatch(
     _ producerID: ProducerID = 1, epoch: Int16 = 0, at offset: Offset, isCommit: Bool = true,
     coordinatorEpoch: Int32 = 0, time: Timestamp = 0
@@ -37,7 +37,7 @@ func markerBatch(
     } catch { fatalError("\(error)") }
 }
 
-@Suite("A producer table")
+@Suite("ProducerTable")
 struct ProducerTableTests {
     var table = ProducerTable(expiration: .seconds(60))
 
@@ -47,7 +47,9 @@ struct ProducerTableTests {
         try table.check(batch, origin: origin)
     }
 
-    @Test func `takes any first sequence of an unknown producer`() throws {
+    @Test func `an unknown producer may start at any sequence unless mustStartAtZero is set`()
+        throws
+    {
         #expect(try check(dataBatch(sequence: 77)) == .append)
         #expect(throws: ProducerStateError.outOfOrderSequence(last: -1, received: 77)) {
             try table.check(dataBatch(sequence: 77), origin: .client, mustStartAtZero: true)
@@ -57,7 +59,9 @@ struct ProducerTableTests {
         #expect(first == .append)
     }
 
-    @Test mutating func `answers each of the last five batches with its old offset`() throws {
+    @Test mutating func `a retry of any of the last five batches returns its original offset`()
+        throws
+    {
         for i in 0..<7 as Range<Int32> {
             table.apply(dataBatch(at: Offset(Int64(i) * 10), sequence: i * 2, count: 2, time: 5))
         }
@@ -72,7 +76,7 @@ struct ProducerTableTests {
             try check(dataBatch(sequence: 2, count: 2))
         }
         #expect(throws: ProducerStateError.outOfOrderSequence(last: 13, received: 12)) {
-            // The same start and another end is no repetition.
+            // A batch with the same first sequence but a different last sequence is not a duplicate.
             try check(dataBatch(sequence: 12, count: 3))
         }
         #expect(throws: ProducerStateError.outOfOrderSequence(last: 13, received: 15)) {
@@ -81,7 +85,7 @@ struct ProducerTableTests {
         #expect(try check(dataBatch(sequence: 14)) == .append)
     }
 
-    @Test mutating func `follows sequences from 2147483647 to 0`() throws {
+    @Test mutating func `sequence numbers wrap from 2147483647 to 0`() throws {
         table.apply(dataBatch(at: 0, sequence: .max - 1, count: 3))
         #expect(table.entry(1)?.lastSequence == 0)
         #expect(table.entry(1)?.batches.first?.firstSequence == Int32.max - 1)
@@ -94,7 +98,9 @@ struct ProducerTableTests {
         #expect(try check(dataBatch(sequence: 0)) == .append)
     }
 
-    @Test mutating func `fences old epochs and starts new ones at 0`() throws {
+    @Test mutating func `an old producer epoch is fenced and a new epoch must start at sequence 0`()
+        throws
+    {
         table.apply(dataBatch(epoch: 2, at: 0, sequence: 0))
         #expect(throws: ProducerStateError.fencedEpoch(current: 2, received: 1)) {
             try check(dataBatch(epoch: 1, sequence: 1))
@@ -110,7 +116,7 @@ struct ProducerTableTests {
         #expect(try check(dataBatch(epoch: 3, sequence: 1)) == .append)
     }
 
-    @Test mutating func `applies what the leader wrote without looking`() throws {
+    @Test mutating func `replicated and recovered batches are applied without validation`() throws {
         table.apply(dataBatch(epoch: 2, at: 0, sequence: 0))
         for origin in [AppendOrigin.replication, .recovery] {
             #expect(try check(dataBatch(epoch: 1, sequence: 99), origin: origin) == .append)
@@ -120,7 +126,8 @@ struct ProducerTableTests {
         #expect(table.mapEndOffset == 2)
     }
 
-    @Test mutating func `skips what it knows when a replay begins earlier`() {
+    @Test mutating func `batches below the producer table's end offset are ignored during replay`()
+    {
         table = ProducerTable(expiration: .seconds(60), at: 10)
         table.apply(dataBatch(at: 9, sequence: 0))
         #expect(table.count == 0 && table.mapEndOffset == 10)
@@ -128,7 +135,10 @@ struct ProducerTableTests {
         #expect(table.count == 1 && table.mapEndOffset == 11)
     }
 
-    @Test mutating func `holds the last stable offset at the oldest transaction`() throws {
+    @Test
+    mutating func `the oldest open or unreplicated transaction holds back the last stable offset`()
+        throws
+    {
         table.apply(dataBatch(1, at: 0, sequence: 0, count: 2, isTransactional: true))
         table.apply(dataBatch(2, at: 2, sequence: 0, isTransactional: true))
         table.apply(dataBatch(3, at: 3, sequence: 0))
@@ -157,7 +167,8 @@ struct ProducerTableTests {
         #expect(table.lastStableOffset(highWatermark: 6, logStartOffset: 0) == 6)
     }
 
-    @Test mutating func `holds back nothing that is replicated, though nobody has said so`() throws
+    @Test mutating func `the last stable offset advances without a call to highWatermarkAdvanced`()
+        throws
     {
         table.apply(dataBatch(1, at: 0, sequence: 0, isTransactional: true))
         try table.apply(markerBatch(1, at: 1))
@@ -165,7 +176,7 @@ struct ProducerTableTests {
         #expect(table.lastStableOffset(highWatermark: 2, logStartOffset: 0) == 2)
     }
 
-    @Test mutating func `a marker without a transaction fences and moves nothing`() throws {
+    @Test mutating func `a marker without an open transaction only fences older epochs`() throws {
         table.apply(dataBatch(1, at: 0, sequence: 0))
         let ended = try table.apply(markerBatch(1, epoch: 1, at: 1, coordinatorEpoch: 5))
         #expect(ended == nil)
@@ -185,7 +196,7 @@ struct ProducerTableTests {
         #expect(try table.check(header, marker: next, origin: .coordinator) == .append)
     }
 
-    @Test mutating func `forgets silent producers but no open transaction`() {
+    @Test mutating func `inactive producers expire unless they have an open transaction`() {
         table.apply(dataBatch(1, at: 0, sequence: 0, time: 1_000))
         table.apply(dataBatch(2, at: 1, sequence: 0, isTransactional: true, time: 1_000))
         table.apply(dataBatch(3, at: 2, sequence: 0, time: 1_001))
@@ -198,14 +209,14 @@ struct ProducerTableTests {
         #expect(ancient == 1)
     }
 
-    @Test mutating func `starts over when the log does`() throws {
+    @Test mutating func `a full truncation clears the producer state`() throws {
         table.apply(dataBatch(1, at: 0, sequence: 0, isTransactional: true))
         table.truncateFully(at: 50)
         #expect(table.count == 0 && table.firstUnstableOffset == nil && table.mapEndOffset == 50)
         #expect(try check(dataBatch(1, sequence: 9)) == .append)
     }
 
-    @Test func `tells the peer Kafka's codes`() {
+    @Test func `producer state errors map to Kafka's error codes`() {
         let cases: [(ProducerStateError, Int16)] = [
             (.outOfOrderSequence(last: 1, received: 3), 45),
             (.fencedEpoch(current: 1, received: 0), 47),

@@ -3,11 +3,11 @@ import Raft
 import Testing
 import TestSupport
 
-@Suite("The file quorum-state")
+@Suite("The quorum-state file")
 struct ElectionStateTests {
     private let directory = DirectoryID(UUID(high: 1, low: 2))
 
-    @Test func `is written as Kafka writes it with static voters`() {
+    @Test func `quorum-state version 0 matches Kafka's format for static voters`() {
         let state = ElectionState(term: 3, leader: 1, voted: ReplicaKey(2, directory))
         #expect(
             state.encoded(dataVersion: 0, voters: [1, 2, 3])
@@ -16,7 +16,7 @@ struct ElectionStateTests {
                 + "{\"voterId\":3}],\"data_version\":0}")
     }
 
-    @Test func `is written as Kafka writes it with voter records`() {
+    @Test func `quorum-state version 1 matches Kafka's format for dynamic voters`() {
         let state = ElectionState(term: 3, leader: nil, voted: nil)
         #expect(
             state.encoded(dataVersion: 1, voters: [])
@@ -24,11 +24,11 @@ struct ElectionStateTests {
                 + "\"votedDirectoryId\":\"AAAAAAAAAAAAAAAAAAAAAA\",\"data_version\":1}")
     }
 
-    @Test func `is read back`() throws {
+    @Test func `both quorum-state versions decode to the state that was encoded`() throws {
         let state = ElectionState(term: 7, leader: 4, voted: ReplicaKey(2, directory))
         let current = try ElectionState(decoding: state.encoded(dataVersion: 1, voters: []))
         #expect(current == state)
-        // Version 0 has no place for the directory.
+        // Version 0 does not store the directory id.
         let old = try ElectionState(decoding: state.encoded(dataVersion: 0, voters: [2, 4]))
         #expect(old == ElectionState(term: 7, leader: 4, voted: ReplicaKey(2)))
     }
@@ -39,11 +39,11 @@ struct ElectionStateTests {
         "{\"data_version\":1,\"leaderEpoch\":1,\"votedDirectoryId\":\"?\"}",
         "{\"a\":[[[[[[[[[[[[1]]]]]]]]]]]],\"data_version\":1}", "{\"data_version\":--}",
     ])
-    func `is refused when it is damaged`(text: String) {
+    func `a corrupt quorum-state file is rejected`(text: String) {
         #expect(throws: ElectionState.FileError.self) { try ElectionState(decoding: text) }
     }
 
-    @Test func `survives any change of one byte`() {
+    @Test func `decoding quorum-state does not crash when a single byte is corrupted`() {
         let text = Array(
             ElectionState(term: 7, leader: 4, voted: ReplicaKey(2, directory))
                 .encoded(dataVersion: 0, voters: [2, 4]).utf8)

@@ -3,10 +3,10 @@ import Raft
 import TestSupport
 import Testing
 
-/// Its disk was exchanged, and it was restarted before the log that names the voters was on it.
-@Suite("A node that knows its leader by name alone")
+/// The node's disk was replaced, and the node restarted before it had fetched the voter set.
+@Suite("Leader with an unknown address")
 struct FoundLeaderTests {
-    @Test func `tells of it again once it knows where it is`() {
+    @Test func `a replica reports its leader again once it learns the leader's address`() {
         let configuration = Raft.Configuration(
             clusterID: "c", id: 2, directoryID: DirectoryID(UUID(high: 2, low: 2)),
             isController: true,
@@ -34,7 +34,7 @@ struct FoundLeaderTests {
         #expect(raft.leaderAddress == address)
         #expect(effects.contains(told))
 
-        // Once.
+        // A repeated request does not report the leader again.
         effects = []
         raft.requestReceived(
             .beginEpoch(begin), token: Raft.RequestToken(2), clusterID: "c", now: now,

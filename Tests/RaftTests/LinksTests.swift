@@ -4,12 +4,12 @@ import Testing
 
 @testable import Raft
 
-@Suite("A link to another replica")
+@Suite("Peer retry backoff")
 struct LinksTests {
     private static let peer = Raft.Peer.replica(BrokerID(2))
     private static let pause = Duration.milliseconds(20)
 
-    /// How long the peer is left alone after each of `count` failures in a row.
+    /// Returns the backoff in milliseconds after each of `count` consecutive failures.
     private func pauses(_ links: inout Links, _ count: Int) -> [Int64] {
         var now = Instant.zero
         return (0..<count).map { _ in
@@ -20,12 +20,12 @@ struct LinksTests {
         }
     }
 
-    @Test func `is tried ever more rarely while nobody answers`() {
+    @Test func `the retry backoff doubles up to its maximum while a peer is unreachable`() {
         var links = Links()
         #expect(pauses(&links, 6) == [20, 40, 80, 160, 160, 160])
     }
 
-    @Test func `is tried at once when its replica was heard`() {
+    @Test func `a message from a peer resets its failure backoff`() {
         var links = Links()
         _ = pauses(&links, 4)
         let now = Instant.zero
@@ -35,7 +35,7 @@ struct LinksTests {
         #expect(pauses(&links, 1) == [20])
     }
 
-    @Test func `keeps the pause that its replica has asked for`() {
+    @Test func `a message from a peer does not cancel the backoff after an error response`() {
         var links = Links()
         let until = Instant.zero + Self.pause
         links.rest(Self.peer, until: until)

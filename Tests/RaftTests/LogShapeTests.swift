@@ -3,7 +3,7 @@ import Raft
 import TestSupport
 import Testing
 
-@Suite("The log's shape")
+@Suite("LogShape")
 struct LogShapeTests {
     private func log(_ epochs: [(epoch: LeaderEpoch, start: Offset)], end: Offset) -> LogShape {
         var log = LogShape(configuredVoters: .empty)
@@ -20,7 +20,7 @@ struct LogShapeTests {
             epochs: epochs.map { OffsetAndEpoch(offset: $0.start, epoch: $0.epoch) })
     }
 
-    @Test func `finds where two logs part`() {
+    @Test func `log comparison finds the epoch at which a follower's log diverges`() {
         let log = log([(1, 0), (3, 5), (4, 8)], end: 10)
         #expect(log.compare(offset: 10, epoch: 4) == .isPrefix)
         #expect(log.compare(offset: 7, epoch: 3) == .isPrefix)
@@ -30,7 +30,7 @@ struct LogShapeTests {
         #expect(log.compare(offset: 12, epoch: 4) == .diverges(.init(offset: 10, epoch: 4)))
     }
 
-    @Test func `sends followers behind its start to the snapshot`() {
+    @Test func `a follower behind the log start offset is directed to the snapshot`() {
         var log = log([(1, 0), (3, 5)], end: 10)
         let id = OffsetAndEpoch(offset: 5, epoch: 1)
         log.addSnapshot(.init(id: id, bytes: 100))
@@ -44,7 +44,7 @@ struct LogShapeTests {
         #expect(log.compare(offset: 9, epoch: 3) == .isPrefix)
     }
 
-    @Test func `remembers the epoch below its start`() {
+    @Test func `the log keeps the epoch of the last record below its start offset`() {
         var log = log([(1, 0), (3, 5)], end: 10)
         let id = OffsetAndEpoch(offset: 5, epoch: 1)
         log.addSnapshot(.init(id: id, bytes: 100))
@@ -53,7 +53,7 @@ struct LogShapeTests {
         #expect(log.position == id)
     }
 
-    @Test func `does not count a sync that began before a truncation`() {
+    @Test func `an fsync that started before a truncation does not advance the durable end`() {
         var log = log([(1, 0)], end: 4)
         log.append(run(from: 4, [(1, 4)], end: 8))
         let mark = log.syncMark
@@ -65,7 +65,7 @@ struct LogShapeTests {
         #expect(log.isDurable)
     }
 
-    @Test func `accepts only what continues it`() {
+    @Test func `the log accepts only batches that start at its end offset with valid epochs`() {
         let log = log([(1, 0), (3, 5)], end: 10)
         #expect(log.accepts(run(from: 10, [(3, 10)], end: 12), in: Term(3)))
         #expect(log.accepts(run(from: 10, [(3, 10), (5, 11)], end: 12), in: Term(5)))
@@ -76,7 +76,7 @@ struct LogShapeTests {
         #expect(!log.accepts(run(from: 10, [], end: 10), in: Term(3)))
     }
 
-    @Test func `brings back the voters before when their record is cut`() {
+    @Test func `truncating a voter record restores the previous voter set`() {
         let voter = { (id: BrokerID) in VoterSet.Voter(ReplicaKey(id), endpoints: []) }
         let configured = VoterSet([voter(1)])
         var log = LogShape(configuredVoters: configured)

@@ -4,10 +4,10 @@ import Raft
 import TestSupport
 import Testing
 
-/// All brokers of a cluster ask at once when its quorum is lost.
-@Suite("Who looks for a leader")
+/// When the quorum has no leader, all brokers of the cluster search for one at the same time.
+@Suite("Leader discovery")
 struct LookingForLeaderTests {
-    @Test func `asks ever more rarely, but notices one soon`() {
+    @Test func `leader discovery backs off gradually, to at most 160 ms between requests`() {
         var now = Instant(nanoseconds: 1_000_000_000)
         let start = now
         var raft = Raft(

@@ -2,19 +2,19 @@ import Model
 import Raft
 import Testing
 
-/// Seeded runs over a network that loses, repeats and reorders, with crashes that lose what was not synced.
-@Suite("A quorum under faults")
+/// Seeded random runs in which the network drops, duplicates and reorders messages, and crashes lose unsynced data.
+@Suite("Raft under random faults")
 struct RandomRunTests {
     struct Run {
         var cluster: ToyCluster
         var random: PRNG
         var value: Int64 = 0
         let size: Int
-        /// Of a thousand steps, how many are misfortunes; how far one step may move the clock.
+        /// The number of faults per thousand steps and, below, the maximum clock advance per step in milliseconds.
         let misfortunes: Int
         let stride: Int
 
-        /// The one whose disk was wiped.
+        /// The index of the node whose disk was wiped.
         var wiped: Int?
 
         init(voters: Int, observers: Int, joiners: Int = 0, isDynamic: Bool, seed: UInt64) {
@@ -94,8 +94,8 @@ struct RandomRunTests {
             }
         }
 
-        /// An operator adds, removes, or has a disk replaced; by whom it is asked, and whether that is possible now,
-        /// is left to chance.
+        /// Adds a voter, removes one or replaces a disk at random. The request may go to a node that is not the leader,
+        /// and may be invalid in the current state.
         mutating func changeVoters() {
             let leader = (0..<size).first { cluster.nodes[$0].mind?.isLeader == true }
             let asked = random.below(8) == 0 ? random.below(size) : leader ?? 0
@@ -119,7 +119,7 @@ struct RandomRunTests {
             }
         }
 
-        /// At least three vote, and no change of that is under way anywhere: a disk less is bearable then.
+        /// Whether there are at least three voters and no uncommitted voter change, so that losing one disk is safe.
         private var isSettled: Bool {
             let sets = cluster.check.committed.filter { $0.kind == .voters }
             guard let last = sets.last, ToyEntry.voters(last.value).voters.count >= 3 else {
@@ -132,7 +132,7 @@ struct RandomRunTests {
             }
         }
 
-        /// Q15: with all nodes up and nothing lost, a leader is elected and a write reaches everybody.
+        /// Checks liveness (Q15): once all faults stop, a leader is elected and a write reaches every node.
         mutating func heal() -> Bool {
             cluster.cut = []
             for down in 0..<size where cluster.nodes[down].mind == nil { cluster.start(down) }
@@ -167,7 +167,7 @@ struct RandomRunTests {
                             node.disk.entries.contains { $0.kind == .data && $0.value == lost }
                         })
                     {
-                        written = nil  // a leader that was replaced had not committed it
+                        written = nil  // a deposed leader had not committed the write
                     }
                     let next = cluster.nextDeadline
                     guard next < limit else { return false }
@@ -178,7 +178,7 @@ struct RandomRunTests {
         }
     }
 
-    @Test func `keeps them while voters come, go and lose their disks`() {
+    @Test func `Raft invariants hold while voters are added, removed and lose their disks`() {
         var (changes, elections, replaced) = (0, 0, 0)
         for seed in 1...100 as ClosedRange<UInt64> {
             var run = Run(voters: 3, observers: 2, joiners: 2, isDynamic: true, seed: seed)
@@ -200,7 +200,9 @@ struct RandomRunTests {
     }
 
     @Test(arguments: [(3, 0, false), (3, 1, true), (5, 1, false), (1, 1, true), (5, 0, true)])
-    func `keeps every promise of Raft and recovers`(voters: Int, observers: Int, isDynamic: Bool) {
+    func `Raft invariants hold under faults and the quorum recovers`(
+        voters: Int, observers: Int, isDynamic: Bool
+    ) {
         var elections = 0
         for seed in 1...60 as ClosedRange<UInt64> {
             var run = Run(

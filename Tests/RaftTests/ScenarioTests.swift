@@ -2,8 +2,8 @@ import Model
 import Raft
 import Testing
 
-/// Written plays: each line that begins with `>` is a command, the lines below it are what the minds did.
-@Suite("A scenario")
+/// Transcript tests. A line that starts with `>` is a command, and the lines below it are the expected effects.
+@Suite("Raft scenarios")
 struct ScenarioTests {
     private static let scenarios: [(name: String, text: [UInt8])] = [
         ("election", PackageResources.election_txt),
@@ -38,7 +38,7 @@ struct ScenarioTests {
     ]
 
     @Test(arguments: scenarios.map(\.name))
-    func `plays as it is written`(name: String) {
+    func `a Raft scenario produces its recorded transcript`(name: String) {
         guard let scenario = Self.scenarios.first(where: { $0.name == name }) else { return }
         let text = String(decoding: scenario.text, as: UTF8.self)
         let played = ToyPlay.run(text)

@@ -3,8 +3,8 @@ import Raft
 import TestSupport
 import Testing
 
-/// Whoever is elected without a silence before must give the brokers time for what the last leader answered.
-@Suite("A leader that stepped down")
+/// A leader elected without a preceding timeout must honour the broker leases that the previous leader granted.
+@Suite("Detecting a voluntary leader change")
 struct SteppedDownTests {
     private static let now = Instant(nanoseconds: 1_000_000_000)
 
@@ -17,7 +17,7 @@ struct SteppedDownTests {
         return [.init(listener: "CONTROLLER", address: address)]
     }
 
-    /// Voter 2 of three, in term 1 under 3 as far as it knows.
+    /// Starts voter 2 of three, with a persisted state of term 1 and leader 3.
     private static func voter(_ effects: inout [Raft.Effect]) -> Raft {
         let voters = VoterSet(
             [1, 2, 3].map { VoterSet.Voter(key($0), endpoints: endpoints($0)) })
@@ -31,7 +31,8 @@ struct SteppedDownTests {
         return raft
     }
 
-    /// Everybody but `silent` votes for it, and answers nothing else. Returns when it leads.
+    /// Runs an election in which all voters except `silent` grant their votes and all other requests fail. Returns the
+    /// time at which `raft` becomes leader.
     private static func elect(
         _ raft: inout Raft, silent: BrokerID, from start: Instant, _ effects: inout [Raft.Effect]
     ) -> Instant {
@@ -55,7 +56,7 @@ struct SteppedDownTests {
         return now
     }
 
-    @Test func `is known by its goodbye, even to who never heard of it`() {
+    @Test func `EndQuorumEpoch from a previously unknown leader records its resignation time`() {
         var effects: [Raft.Effect] = []
         var raft = Self.voter(&effects)
         let end = Raft.Request.EndEpochRequest(
@@ -72,7 +73,9 @@ struct SteppedDownTests {
     }
 
     @Test(arguments: [(silent: BrokerID(1), hasSteppedDown: true), (3, false)])
-    func `is known by its vote`(silent: BrokerID, hasSteppedDown: Bool) {
+    func `a leader that votes for its successor counts as stepped down`(
+        silent: BrokerID, hasSteppedDown: Bool
+    ) {
         var effects: [Raft.Effect] = []
         var raft = Self.voter(&effects)
         let elected = Self.elect(&raft, silent: silent, from: Self.now, &effects)

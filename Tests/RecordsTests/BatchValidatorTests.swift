@@ -6,12 +6,12 @@ import Testing
 
 @testable import Records
 
-@Suite("A leader's check of a producer's batch")
+@Suite("BatchValidator")
 struct BatchValidatorTests {
     static let now: Timestamp = 1_700_000_000_100
     var rules = BatchRules()
 
-    /// The payload is copied first, because validation stamps it.
+    /// Validates a copy of the payload, because validation modifies it in place.
     func validate(_ payload: SharedBytes) throws(BatchRejection) -> ValidatedBatch {
         try BatchValidator.validate(payload.detached(), rules: rules, now: Self.now)
     }
@@ -22,7 +22,7 @@ struct BatchValidatorTests {
     }
 
     @Test(arguments: Goldens.all + Goldens.librdkafka)
-    func `lets a real client's batch through as it is`(payload: SharedBytes) throws {
+    func `batches from real clients pass validation unchanged`(payload: SharedBytes) throws {
         let valid = try validate(payload)
         #expect(valid.batch.bytes == payload)
         #expect(valid.maxTimestamp == 1_700_000_000_005)
@@ -32,7 +32,9 @@ struct BatchValidatorTests {
     }
 
     @Test(arguments: Goldens.all)
-    func `stamps in place and copies nothing`(payload: SharedBytes) throws {
+    func `validation sets the log append time in place without copying the batch`(
+        payload: SharedBytes
+    ) throws {
         let frame = payload.detached()
         var rules = BatchRules()
         rules.timestampType = .logAppendTime
@@ -46,13 +48,13 @@ struct BatchValidatorTests {
         #expect(try records(seen).map(\.timestamp) == [Self.now, Self.now, Self.now])
     }
 
-    @Test func `puts a wrong largest timestamp right`() throws {
+    @Test func `validation corrects a wrong maximum timestamp`() throws {
         let forgery = forged(Goldens.plain) { $0[42] ^= 0x7f }
         let valid = try validate(forgery)
         #expect(valid.batch.bytes == Goldens.plain)
     }
 
-    @Test func `wants exactly one batch`() {
+    @Test func `a produce payload must contain exactly one batch`() {
         #expect(rejection(.empty) == .noBatch)
         let two = SharedBytes(Goldens.plain.array + Goldens.gzip.array)
         #expect(rejection(two) == .moreThanOneBatch)
@@ -60,7 +62,7 @@ struct BatchValidatorTests {
         #expect(rejection(two)?.errorCode == .invalidRecord)
     }
 
-    @Test func `wants format 2`() {
+    @Test func `a batch with a magic other than 2 is rejected`() {
         for magic in [0, 1, 3] as [UInt8] {
             let old = forged(Goldens.plain) { $0[16] = magic }
             #expect(rejection(old) == .malformed(.unsupportedMagic(Int8(magic))))
@@ -73,7 +75,7 @@ struct BatchValidatorTests {
         #expect(rejection(small)?.errorCode == .invalidRecord)
     }
 
-    @Test func `tells damage from forgery`() {
+    @Test func `a bad CRC gives CORRUPT_MESSAGE, and a bad field with a valid CRC does not`() {
         for index in 17..<Goldens.lz4.count {
             var bytes = Goldens.lz4.array
             bytes[index] ^= 0x04
@@ -87,7 +89,7 @@ struct BatchValidatorTests {
         #expect(rejection(count)?.errorCode == .invalidRecord)
     }
 
-    @Test func `leaves offsets to the leader`() {
+    @Test func `a batch with a non-zero base offset or an inconsistent record count is rejected`() {
         let placed = forged(Goldens.plain) { $0[7] = 5 }
         #expect(rejection(placed) == .baseOffsetNotZero(5))
         let gap = forged(Goldens.plain) { $0[26] = 3 }
@@ -96,7 +98,7 @@ struct BatchValidatorTests {
         #expect(rejection(none) == .inconsistentCount(records: 0, lastOffsetDelta: 2))
     }
 
-    @Test func `refuses what only brokers write`() {
+    @Test func `control batches and broker-only attribute bits are rejected from producers`() {
         let control = forged(Goldens.plain) { $0[22] |= 0x20 }
         #expect(rejection(control) == .controlBatch)
     }
@@ -132,7 +134,7 @@ struct BatchValidatorTests {
         #expect(try records(stored) == records(expected))
     }
 
-    @Test func `wants producer ids with epoch and sequence`() {
+    @Test func `a batch with a producer id must have an epoch and a sequence number`() {
         #expect(rejection(Goldens.transactional) == nil)
         let sequence = forged(Goldens.transactional) { $0[53] = 0xff }
         #expect(rejection(sequence)?.errorCode == .invalidRecord)
@@ -141,14 +143,14 @@ struct BatchValidatorTests {
             rejection(epoch) == .incompleteProducer(epoch: -253, sequence: 2_147_483_646))
     }
 
-    @Test mutating func `knows which requests may hold zstd`() {
+    @Test mutating func `zstd is rejected if the request version does not support it`() {
         rules.isZstdAllowed = false
         #expect(rejection(Goldens.zstd) == .zstdNotAllowed)
         #expect(rejection(Goldens.zstd)?.errorCode == .unsupportedCompressionType)
         #expect(rejection(Goldens.lz4) == nil)
     }
 
-    @Test mutating func `holds batches to the topic's size`() {
+    @Test mutating func `max.message.bytes applies both before and after recompression`() {
         rules.sizeMax = Goldens.plain.count
         #expect(rejection(Goldens.plain) == nil)
         rules.sizeMax -= 1
@@ -162,14 +164,16 @@ struct BatchValidatorTests {
             "what is kept counts too")
     }
 
-    @Test mutating func `holds batches to the size of a segment`() {
+    @Test mutating func `a batch larger than segment.bytes is rejected`() {
         rules.segmentBytes = Goldens.plain.count
         #expect(rejection(Goldens.plain) == nil)
         rules.segmentBytes -= 1
         #expect(rejection(Goldens.plain)?.errorCode == .recordListTooLarge)
     }
 
-    @Test mutating func `does not unpack a bomb`() throws {
+    @Test mutating func `a batch that exceeds the decompression limit is rejected as too large`()
+        throws
+    {
         var options = RecordBatchBuilder.Options()
         options.compression = .zstd
         var builder = RecordBatchBuilder(options)
@@ -185,7 +189,7 @@ struct BatchValidatorTests {
     }
 
     @Test(arguments: Goldens.all)
-    mutating func `names the records without a key on a compacted topic`(payload: SharedBytes) {
+    mutating func `records without a key are reported for a compacted topic`(payload: SharedBytes) {
         rules.isCompacted = true
         let found = rejection(payload)
         #expect(found == .invalidRecords([RecordRejection(index: 1, reason: .missingKey)]))
@@ -194,7 +198,7 @@ struct BatchValidatorTests {
     }
 
     @Test(arguments: Goldens.all)
-    mutating func `names the records that are too early or too late`(payload: SharedBytes) {
+    mutating func `records with out-of-range timestamps are reported`(payload: SharedBytes) {
         rules.timestampBeforeMax = .milliseconds(96)
         let low: Timestamp = 1_700_000_000_004
         let late = Timestamp(Self.now.rawValue + 3_600_000)
@@ -218,7 +222,8 @@ struct BatchValidatorTests {
         #expect(rejection(payload) == nil, "the leader's own time is never off")
     }
 
-    @Test mutating func `refuses the leader's clock from a producer`() {
+    @Test
+    mutating func `a LogAppendTime topic rejects batches that a producer marked LogAppendTime`() {
         let claimed = forged(Goldens.plain) { $0[22] |= 0x08 }
         #expect(rejection(claimed) == nil, "taken for a create time, as in Kafka")
         rules.timestampType = .logAppendTime
@@ -226,7 +231,7 @@ struct BatchValidatorTests {
         #expect(rejection(claimed)?.recordRejections.map(\.index) == [0, 1, 2])
     }
 
-    @Test mutating func `lists no more faults than its limit`() throws {
+    @Test mutating func `the number of reported invalid records is capped`() throws {
         var builder = RecordBatchBuilder()
         for _ in 0..<500 { builder.append(timestamp: Self.now, key: nil, value: nil) }
         rules.isCompacted = true
@@ -235,7 +240,9 @@ struct BatchValidatorTests {
     }
 
     @Test(arguments: Goldens.all, CompressionCodec.allCases)
-    mutating func `repacks for the topic`(payload: SharedBytes, codec: CompressionCodec) throws {
+    mutating func `batches are recompressed to the topic codec`(
+        payload: SharedBytes, codec: CompressionCodec
+    ) throws {
         rules.packing = .repacked(codec, level: nil)
         let before = try RecordBatchView(payload)
         let valid = try validate(payload)
@@ -247,7 +254,7 @@ struct BatchValidatorTests {
         if !valid.isRepacked { #expect(after.bytes == payload) }
     }
 
-    @Test mutating func `keeps the producer's fields when it repacks`() throws {
+    @Test mutating func `recompression preserves the producer id, epoch and sequence`() throws {
         rules.packing = .repacked(.zstd, level: 5)
         rules.timestampType = .logAppendTime
         let before = try RecordBatchView(Goldens.transactional).header
@@ -260,7 +267,7 @@ struct BatchValidatorTests {
     }
 
     @Test(arguments: Goldens.all)
-    func `looks at the records of packed batches too`(payload: SharedBytes) throws {
+    func `records inside compressed batches are validated`(payload: SharedBytes) throws {
         let header = try RecordBatchView(payload).header
         let records = try RecordBatchView(payload).unpacked().array
         func rejection(_ change: (inout [UInt8]) -> Void) throws -> BatchRejection? {
@@ -277,7 +284,7 @@ struct BatchValidatorTests {
         #expect(try rejection { $0[5] = 0x7f }?.errorCode == .invalidRecord, "a key of -64 bytes")
     }
 
-    @Test mutating func `never traps and keeps only what can be read`() {
+    @Test mutating func `validating corrupt batches never traps and accepts only readable ones`() {
         var random = PRNG(seed: 467)
         let payloads = Goldens.all + [Goldens.transactional]
         for round in 0..<10_000 {

@@ -52,7 +52,7 @@ enum Goldens {
         64207365636f6e64207365636f6e64207365636f6e64207365636f6e64200010000604046b330100
         """)
 
-    // The same records as librdkafka 2.16.1 puts them into Produce requests: its snappy is bare.
+    // The same records as librdkafka 2.16.1 sends them in Produce requests. It uses raw snappy without framing.
     static let librdkafkaGzip = bytes(
         """
         00000000000000000000008400000000023cef13050001000000020000018bcfe568000000018bcf
@@ -78,7 +78,7 @@ enum Goldens {
     /// The batches that differ by codec only.
     static let all = [plain, gzip, snappy, lz4, zstd]
 
-    /// The batches of the other client.
+    /// The batches written by librdkafka.
     static let librdkafka = [librdkafkaGzip, librdkafkaSnappy, librdkafkaZstd]
 
     static func bytes(_ hex: String) -> SharedBytes {

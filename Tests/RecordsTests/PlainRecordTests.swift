@@ -4,9 +4,9 @@ import Testing
 
 @testable import Records
 
-@Suite("A plain record")
+@Suite("PlainRecord")
 struct PlainRecordTests {
-    /// A record that is mostly plain, with a byte behind it that is not its own, and up to two of its bytes changed.
+    /// Generates a record that usually fits the fast path, followed by padding, with up to two corrupted bytes.
     private func record(_ random: inout PRNG) -> SharedBytes {
         var body = ByteWriter()
         body.int8(random.below(20) == 0 ? 1 : 0)
@@ -30,7 +30,9 @@ struct PlainRecordTests {
         return SharedBytes(array)
     }
 
-    @Test func `says what any other would say, or leaves it to be read as one`() throws {
+    @Test func `the fast-path record parser agrees with the full parser or consumes nothing`()
+        throws
+    {
         var random = PRNG(seed: 1_224)
         var plainCount = 0
         for _ in 0..<20_000 {

@@ -6,7 +6,7 @@ import Testing
 
 @testable import Records
 
-@Suite("A batch builder")
+@Suite("RecordBatchBuilder")
 struct RecordBatchBuilderTests {
     static func goldenRecords(_ options: RecordBatchBuilder.Options) throws -> SharedBytes {
         var builder = RecordBatchBuilder(options, capacity: 16)
@@ -15,7 +15,7 @@ struct RecordBatchBuilderTests {
         return try builder.finish()
     }
 
-    @Test func `writes the bytes that a real client writes`() throws {
+    @Test func `the batch builder produces the same bytes as kafka-python`() throws {
         var options = RecordBatchBuilder.Options()
         #expect(try Self.goldenRecords(options).array == stamped(Goldens.plain))
         options.isTransactional = true
@@ -25,7 +25,7 @@ struct RecordBatchBuilderTests {
         #expect(try Self.goldenRecords(options).array == stamped(Goldens.transactional))
     }
 
-    /// kafka-python leaves 0 where others leave -1 as the leader epoch.
+    /// Sets the leader epoch to -1, as other clients do. kafka-python writes 0.
     func stamped(_ golden: SharedBytes) throws -> [UInt8] {
         var batch = try RecordBatchView(golden.detached())
         batch.stamp(partitionLeaderEpoch: .none)
@@ -33,7 +33,7 @@ struct RecordBatchBuilderTests {
     }
 
     @Test(arguments: CompressionCodec.allCases)
-    func `writes what a reader reads`(codec: CompressionCodec) throws {
+    func `random records round-trip through the batch builder`(codec: CompressionCodec) throws {
         var options = RecordBatchBuilder.Options()
         options.compression = codec
         options.baseOffset = 1_099_511_627_776
@@ -70,7 +70,7 @@ struct RecordBatchBuilderTests {
         #expect(try records(batch) == written)
     }
 
-    @Test func `keeps the range of a compacted batch`() throws {
+    @Test func `a compacted batch keeps its original offset range`() throws {
         var options = RecordBatchBuilder.Options()
         options.baseOffset = 100
         options.compression = .lz4
@@ -88,7 +88,7 @@ struct RecordBatchBuilderTests {
         #expect(try records(empty) == [])
     }
 
-    @Test func `ends a transaction as Kafka does`() throws {
+    @Test func `a transaction marker is encoded in Kafka's format`() throws {
         let marker = EndTransactionMarker(isCommit: true, coordinatorEpoch: 9)
         let batch = try RecordBatchView(
             RecordBatchBuilder.endTransaction(
@@ -102,7 +102,7 @@ struct RecordBatchBuilderTests {
         #expect(try RecordBatchView(Goldens.transactional).endTransactionMarker() == nil)
     }
 
-    @Test func `carries the control records of the quorum`() throws {
+    @Test func `KRaft control records round-trip through a control batch`() throws {
         var options = RecordBatchBuilder.Options()
         options.isControl = true
         options.partitionLeaderEpoch = 4
@@ -115,7 +115,7 @@ struct RecordBatchBuilderTests {
         #expect(try batch.endTransactionMarker() == nil)
     }
 
-    @Test func `a control record without a key is an error`() throws {
+    @Test func `a control record with a malformed key or value is an error`() throws {
         var options = RecordBatchBuilder.Options()
         options.isControl = true
         options.isTransactional = true

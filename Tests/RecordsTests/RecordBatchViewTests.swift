@@ -6,9 +6,9 @@ import Testing
 
 @testable import Records
 
-@Suite("A view of a record batch")
+@Suite("RecordBatchView")
 struct RecordBatchViewTests {
-    @Test func `reads the header of a real client's batch`() throws {
+    @Test func `the header fields of a real client's batch are decoded`() throws {
         let batch = try RecordBatchView(Goldens.transactional)
         #expect(batch.baseOffset == Offset(0))
         #expect(batch.lastOffset == Offset(2))
@@ -27,7 +27,9 @@ struct RecordBatchViewTests {
     }
 
     @Test(arguments: zip(Goldens.all, CompressionCodec.allCases))
-    func `knows codec and checksum`(bytes: SharedBytes, codec: CompressionCodec) throws {
+    func `a batch view reports its codec and verifies its CRC`(
+        bytes: SharedBytes, codec: CompressionCodec
+    ) throws {
         let batch = try RecordBatchView(bytes)
         #expect(batch.compression == codec)
         #expect(batch.isCRCValid())
@@ -39,7 +41,7 @@ struct RecordBatchViewTests {
         #expect(throws: RecordBatchError.self) { try view.checkCRC() }
     }
 
-    @Test func `stamps offset and epoch without touching the checksum`() throws {
+    @Test func `setting the base offset and leader epoch keeps the CRC valid`() throws {
         let copy = Goldens.plain.detached()
         var batch = try RecordBatchView(copy)
         batch.stamp(baseOffset: Offset(1000))
@@ -51,7 +53,7 @@ struct RecordBatchViewTests {
         #expect(again.isCRCValid())
     }
 
-    @Test func `stamps the append time with its checksum`() throws {
+    @Test func `setting the log append time updates the CRC`() throws {
         let copy = Goldens.gzip.detached()
         var batch = try RecordBatchView(copy)
         let before = batch.crc
@@ -63,7 +65,7 @@ struct RecordBatchViewTests {
         #expect(again.compression == .gzip)
     }
 
-    @Test func `refuses what is not a batch`() throws {
+    @Test func `a batch with an invalid header or truncated data is rejected`() throws {
         func error(_ change: (inout [UInt8]) -> Void) -> RecordBatchError? {
             var bytes = Goldens.plain.array
             change(&bytes)
@@ -89,7 +91,7 @@ struct RecordBatchViewTests {
             error { $0.removeLast() } == .truncated(needed: size, available: size - 1))
     }
 
-    @Test func `any header bytes are read or refused`() {
+    @Test func `decoding a randomly corrupted batch header never traps`() {
         var random = PRNG(seed: 61)
         for _ in 0..<20_000 {
             var bytes = Goldens.plain.array
@@ -106,9 +108,11 @@ struct RecordBatchViewTests {
     }
 }
 
-@Suite("A sequence of batches")
+@Suite("RecordBatchSequence")
 struct RecordBatchSequenceTests {
-    @Test func `hands out whole batches and reports a cut-off tail`() throws {
+    @Test func `batch iteration returns complete batches and reports a partial one at the end`()
+        throws
+    {
         let whole = Goldens.plain.array + Goldens.gzip.array
         for cut in 0...Goldens.lz4.count {
             var sequence = RecordBatchSequence(SharedBytes(whole + Goldens.lz4.array.prefix(cut)))
@@ -123,7 +127,7 @@ struct RecordBatchSequenceTests {
         }
     }
 
-    @Test func `stops with an error at bytes that are no batch`() throws {
+    @Test func `batch iteration throws at bytes that are not a batch`() throws {
         var sequence = RecordBatchSequence(
             SharedBytes(Goldens.plain.array + [UInt8](repeating: 0, count: 40)))
         #expect(try sequence.next() != nil)

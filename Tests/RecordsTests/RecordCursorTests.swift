@@ -6,7 +6,7 @@ import Testing
 
 @testable import Records
 
-/// All records of a batch, or the error that stopped the reading.
+/// Reads all records of a batch, or throws the first error.
 func records(_ batch: RecordBatchView, limit: Int = 1 << 20) throws(RecordBatchError) -> [Record] {
     var cursor = try batch.records(limit: limit)
     var found: [Record] = []
@@ -14,7 +14,7 @@ func records(_ batch: RecordBatchView, limit: Int = 1 << 20) throws(RecordBatchE
     return found
 }
 
-/// The bytes of a batch with `change` done to them and the checksum put right again.
+/// Returns a copy of `batch` with `change` applied and the CRC recomputed.
 func forged(_ batch: SharedBytes, _ change: (inout [UInt8]) -> Void) -> SharedBytes {
     var array = batch.array
     change(&array)
@@ -23,10 +23,10 @@ func forged(_ batch: SharedBytes, _ change: (inout [UInt8]) -> Void) -> SharedBy
     return bytes
 }
 
-@Suite("The records of a batch")
+@Suite("RecordCursor")
 struct RecordCursorTests {
     @Test(arguments: Goldens.all + Goldens.librdkafka)
-    func `are what a real client wrote, under every codec`(bytes: SharedBytes) throws {
+    func `records from real clients are decoded for every codec`(bytes: SharedBytes) throws {
         let found = try records(RecordBatchView(bytes))
         let first = SharedBytes(utf8: String(repeating: "first value ", count: 8))
         let second = SharedBytes(utf8: String(repeating: "second ", count: 12))
@@ -42,7 +42,7 @@ struct RecordCursorTests {
         #expect(found[1].headers == [])
     }
 
-    @Test func `take the offset and the clock of their batch`() throws {
+    @Test func `records take their offsets and log append time from the batch`() throws {
         var batch = try RecordBatchView(Goldens.zstd.detached())
         batch.stamp(baseOffset: 500)
         batch.stamp(timestampType: .logAppendTime, maxTimestamp: 77)
@@ -51,7 +51,7 @@ struct RecordCursorTests {
         #expect(found.map(\.timestamp) == [77, 77, 77])
     }
 
-    @Test func `that do not fit the limit are refused`() throws {
+    @Test func `reading records throws if they exceed the decompression limit`() throws {
         for bytes in Goldens.all {
             let batch = try RecordBatchView(bytes)
             let size = try batch.unpacked().count
@@ -63,7 +63,8 @@ struct RecordCursorTests {
         }
     }
 
-    @Test func `must fill their batch exactly`() throws {
+    @Test func `reading records throws if they do not match the declared count or lengths`() throws
+    {
         let fewer = forged(Goldens.plain) { $0[60] = 2 }
         #expect(throws: RecordBatchError.self) { try records(RecordBatchView(fewer)) }
         let more = forged(Goldens.plain) { $0[60] = 4 }
@@ -80,7 +81,7 @@ struct RecordCursorTests {
         }
     }
 
-    @Test func `end for good after an error`() throws {
+    @Test func `a record cursor returns nil after an error`() throws {
         let bad = forged(Goldens.plain) { $0[61] = 1 }
         var cursor = try RecordBatchView(bad).records()
         #expect(throws: RecordBatchError.malformedRecord(index: 0, .invalidLength)) {
@@ -89,7 +90,7 @@ struct RecordCursorTests {
         #expect(try cursor.next() == nil)
     }
 
-    @Test(arguments: [Int64.min, .max]) func `keep any time, however far from the first`(
+    @Test(arguments: [Int64.min, .max]) func `extreme record timestamps round-trip`(
         time: Int64
     ) throws {
         var builder = RecordBatchBuilder()
@@ -100,7 +101,7 @@ struct RecordCursorTests {
         #expect(found.last?.timestamp == Timestamp(time))
     }
 
-    @Test func `never trap, whatever the bytes`() {
+    @Test func `reading records from a corrupt batch never traps`() {
         var random = PRNG(seed: 2)
         for round in 0..<10_000 {
             let golden = Goldens.all[random.below(5)]

@@ -24,9 +24,10 @@ func leader(
         minInSync: minInSync, now: at(0))
 }
 
-@Suite("The lowest start of a partition's logs")
+@Suite("Log start offsets of replicas")
 struct LowestLogStartTests {
-    @Test func `is known once every replica that is up has told its own`() {
+    @Test
+    func `the lowest log start offset is known once every live follower has reported its own`() {
         var it = leader(end: 9)
         #expect(it.lowestLogStart(own: 5) { _ in true } == .none)
         it.followerTold(2, logStart: 5)
@@ -40,7 +41,7 @@ struct LowestLogStartTests {
         #expect(it.lowestLogStart(own: 5) { _ in true } == 5)
     }
 
-    @Test func `lifts a follower's high watermark above it`() {
+    @Test func `advancing a follower's log start offset raises its high watermark`() {
         var it = FollowerReplica(
             state: state(), logEnd: 9, acknowledgedEnd: 4, highWatermark: 2)
         let hasMoved = it.logStartAdvanced(to: 6)
@@ -52,9 +53,9 @@ struct LowestLogStartTests {
     }
 }
 
-@Suite("The replica near a consumer")
+@Suite("Preferred read replica")
 struct NearReplicaTests {
-    /// Follower 2 holds all, follower 3 less; both begin at 4.
+    /// Builds a leader whose follower 2 is caught up and whose follower 3 lags. Both logs start at offset 4.
     private func stage() -> LeaderReplica {
         var it = leader(end: 20)
         for (id, end) in [(BrokerID(2), Offset(20)), (3, 12)] {
@@ -64,19 +65,21 @@ struct NearReplicaTests {
         return it
     }
 
-    @Test func `is the one that holds most`() {
+    @Test func `the preferred read replica is the same-rack follower with the highest end offset`()
+    {
         #expect(stage().nearReplica(holding: 8) { _ in true } == 2)
         #expect(stage().nearReplica(holding: 8) { $0 == 3 } == 3)
         #expect(stage().nearReplica(holding: 8) { _ in false } == nil)
     }
 
-    @Test func `holds what is asked for`() {
+    @Test func `a follower that lacks the fetch offset is not a preferred read replica`() {
         #expect(stage().nearReplica(holding: 13) { $0 == 3 } == nil)
         #expect(stage().nearReplica(holding: 3) { _ in true } == nil)
         #expect(leader(end: 20).nearReplica(holding: 0) { _ in true } == nil)
     }
 
-    @Test func `is among equals the one that was caught up last, then the first`() {
+    @Test func `read replica ties go to the most recently caught-up follower, then the lowest id`()
+    {
         var it = stage()
         _ = it.followerFetched(3, brokerEpoch: 10, from: 20, isEligible: true, now: at(1))
         #expect(it.nearReplica(holding: 8) { _ in true } == 2)
@@ -85,7 +88,7 @@ struct NearReplicaTests {
     }
 }
 
-@Suite("The leader's high watermark")
+@Suite("Leader high watermark")
 struct LeaderHighWatermarkTests {
     private func fetch(
         _ leader: inout LeaderReplica, _ id: BrokerID, from offset: Offset, now: Instant = at(1)
@@ -93,12 +96,13 @@ struct LeaderHighWatermarkTests {
         leader.followerFetched(id, brokerEpoch: 10, from: offset, isEligible: true, now: now)
     }
 
-    @Test func `advances only when every in-sync replica holds the record on disk`() {
+    @Test func `the high watermark advances only when every in-sync replica has synced the record`()
+    {
         var it = leader()
         it.appended(upTo: 5)
         #expect(fetch(&it, 2, from: 5) == .recorded(highWatermarkMoved: false, change: nil))
         #expect(fetch(&it, 3, from: 4) == .recorded(highWatermarkMoved: false, change: nil))
-        // Followers have it, but the leader's own sync is still running.
+        // The followers have the records, but the leader's own sync is still running.
         #expect(it.highWatermark == 0)
         #expect(it.acknowledgedBySelf(upTo: 5) == true)
         #expect(it.highWatermark == 4)
@@ -106,7 +110,7 @@ struct LeaderHighWatermarkTests {
         #expect(it.highWatermark == 5)
     }
 
-    @Test func `never falls when a follower's fetch offset does`() {
+    @Test func `the high watermark does not decrease when a follower's fetch offset does`() {
         var it = leader()
         it.appended(upTo: 5)
         _ = it.acknowledgedBySelf(upTo: 5)
@@ -117,7 +121,7 @@ struct LeaderHighWatermarkTests {
         #expect(it.highWatermark == 5)
     }
 
-    @Test func `waits for a member that has not fetched in this leadership`() {
+    @Test func `the high watermark waits for an ISR member that has not fetched in this epoch`() {
         var it = leader(end: 9, highWatermark: 6)
         it.appended(upTo: 10)
         _ = it.acknowledgedBySelf(upTo: 10)
@@ -129,7 +133,7 @@ struct LeaderHighWatermarkTests {
         #expect(it.isHighWatermarkCurrent)
     }
 
-    @Test func `counts both ISRs while a change is out`() {
+    @Test func `the high watermark waits for the maximal ISR while an expansion is in flight`() {
         var it = leader(state(isr: [1, 2]))
         it.appended(upTo: 5)
         _ = it.acknowledgedBySelf(upTo: 5)
@@ -139,14 +143,14 @@ struct LeaderHighWatermarkTests {
         }
         #expect(change.members.map(\.id) == [1, 2, 3])
         #expect(change.members.map(\.brokerEpoch) == [.none, .none, 10])
-        // 3 is not in the ISR yet, but the controller may already count on it.
+        // Broker 3 is not in the ISR yet, but the controller may already have added it.
         #expect(fetch(&it, 2, from: 5) == .recorded(highWatermarkMoved: false, change: nil))
         it.changeFailed(change)
         #expect(fetch(&it, 2, from: 5) == .recorded(highWatermarkMoved: true, change: nil))
         #expect(it.highWatermark == 5)
     }
 
-    @Test func `does not move with a shrink before the controller agreed`() {
+    @Test func `an ISR shrink advances the high watermark only after the controller confirms it`() {
         var it = leader()
         it.appended(upTo: 5)
         _ = it.acknowledgedBySelf(upTo: 5)
@@ -159,7 +163,7 @@ struct LeaderHighWatermarkTests {
         #expect(it.pendingChange == nil)
     }
 
-    @Test func `asks to go on at once without a follower that has no room for what it lacks`() {
+    @Test func `the leader proposes removing a lagging follower with a full disk immediately`() {
         var it = leader()
         #expect(it.followerIsFull(3) == nil, "nobody knows yet what it lacks")
         it.appended(upTo: 5)
@@ -174,7 +178,7 @@ struct LeaderHighWatermarkTests {
         #expect(it.followerIsFull(3) == nil, "it is out already")
     }
 
-    /// A leader that has asked to go on without the third replica, which has fetched nothing.
+    /// Builds a leader that has proposed removing replica 3, which has never fetched, from the ISR.
     private func shrinking() -> LeaderReplica {
         var it = leader()
         it.appended(upTo: 5)
@@ -184,8 +188,10 @@ struct LeaderHighWatermarkTests {
         return it
     }
 
-    /// The controller may know of a higher minimum, for which it keeps who left eligible.
-    @Test func `waits for a member that left until the metadata has told of it`() {
+    /// The controller may have a higher `min.insync.replicas`, and would then keep the removed replica as an eligible
+    /// leader.
+    @Test func `the high watermark waits for a removed ISR member until the metadata confirms it`()
+    {
         var it = shrinking()
         let shrunk = state(partitionEpoch: 8, isr: [1, 2])
         #expect(it.stateChanged(shrunk, isAnswer: true, now: at(41)) == false)
@@ -201,7 +207,7 @@ struct LeaderHighWatermarkTests {
         #expect(it.highWatermark == 5)
     }
 
-    @Test func `moves with a shrink as soon as the metadata has told of it`() {
+    @Test func `the high watermark advances as soon as the metadata confirms an ISR shrink`() {
         var it = shrinking()
         let shrunk = state(partitionEpoch: 8, isr: [1, 2])
         _ = it.stateChanged(shrunk, isAnswer: true, now: at(41))
@@ -209,7 +215,7 @@ struct LeaderHighWatermarkTests {
         #expect(it.highWatermark == 5)
     }
 
-    @Test func `stands still below the minimum of in-sync replicas`() {
+    @Test func `the high watermark does not advance while the ISR is below min.insync.replicas`() {
         var it = leader(state(isr: [1]))
         it.appended(upTo: 5)
         #expect(it.acknowledgedBySelf(upTo: 5) == false)
@@ -218,16 +224,17 @@ struct LeaderHighWatermarkTests {
         #expect(it.highWatermark == 5)
     }
 
-    @Test func `does not count a fetch from beyond its own end`() {
+    @Test func `a fetch beyond the leader's log end offset does not count as progress`() {
         var it = leader(state(isr: [1, 2]))
         #expect(fetch(&it, 3, from: 99) == .recorded(highWatermarkMoved: false, change: nil))
         #expect(it.acknowledgedEnd(of: 3) == nil)
     }
 }
 
-@Suite("The leader's ISR")
+@Suite("Leader ISR management")
 struct LeaderISRTests {
-    @Test func `lets nobody in below the start of its epoch`() {
+    @Test func `a follower cannot join the ISR before it reaches the leader epoch's start offset`()
+    {
         var it = leader(state(isr: [1, 2]), end: 9, highWatermark: 4)
         let early = it.followerFetched(3, brokerEpoch: 10, from: 8, isEligible: true, now: at(1))
         #expect(early == .recorded(highWatermarkMoved: false, change: nil))
@@ -238,7 +245,7 @@ struct LeaderISRTests {
         }
     }
 
-    @Test func `lets no fenced broker in, and no old registration count`() {
+    @Test func `a fenced broker cannot join the ISR, and a stale broker epoch is rejected`() {
         var it = leader(state(isr: [1, 2]))
         let fenced = it.followerFetched(3, brokerEpoch: 10, from: 0, isEligible: false, now: at(1))
         #expect(fenced == .recorded(highWatermarkMoved: false, change: nil))
@@ -250,7 +257,10 @@ struct LeaderISRTests {
                 == .unknownReplica)
     }
 
-    @Test func `takes the replica list of a state whose rest it knows, and goes on waiting`() {
+    @Test
+    func
+        `a state with the same partition epoch updates the replicas but keeps a pending ISR change`()
+    {
         var it = leader(state(isr: [1, 2]))
         _ = it.followerFetched(3, brokerEpoch: 10, from: 0, isEligible: true, now: at(1))
         #expect(it.pendingChange != nil)
@@ -260,7 +270,7 @@ struct LeaderISRTests {
         #expect(it.pendingChange != nil)
     }
 
-    @Test func `asks for one change at a time`() {
+    @Test func `the leader has at most one ISR change in flight`() {
         var it = leader(state(isr: [1]), minInSync: 1)
         _ = it.followerFetched(2, brokerEpoch: 10, from: 0, isEligible: true, now: at(1))
         #expect(it.pendingChange?.members.map(\.id) == [1, 2])
@@ -269,7 +279,8 @@ struct LeaderISRTests {
         #expect(it.shrinkIfLagging(maxLag: .seconds(1), now: at(60)) == nil)
     }
 
-    @Test func `asks to be led by another, and counts on all until that is agreed`() {
+    @Test
+    func `a leader that hands over leadership stays in the ISR until the controller confirms`() {
         var it = leader(end: 5)
         for id in [2, 3] as [BrokerID] {
             _ = it.followerFetched(id, brokerEpoch: 10, from: 5, isEligible: true, now: at(1))
@@ -280,7 +291,7 @@ struct LeaderISRTests {
         let change = it.handOver(to: 3)
         #expect(change?.members.map(\.id) == [3, 2])
         #expect(it.handOver(to: 2) == nil)
-        // The controller may refuse: what only the others have is not committed.
+        // The controller may reject the change, so records that only the followers have synced are not committed.
         it.appended(upTo: 6)
         _ = it.followerFetched(2, brokerEpoch: 10, from: 6, isEligible: true, now: at(2))
         _ = it.followerFetched(3, brokerEpoch: 10, from: 6, isEligible: true, now: at(2))
@@ -290,7 +301,8 @@ struct LeaderISRTests {
         #expect(it.handOver(to: 2)?.members.map(\.id) == [2, 3])
     }
 
-    @Test func `keeps a follower that is caught up though silent about new data`() {
+    @Test
+    func `a caught-up follower that stops fetching stays in the ISR until new records arrive`() {
         var it = leader()
         _ = it.followerFetched(2, brokerEpoch: 10, from: 0, isEligible: true, now: at(1))
         _ = it.followerFetched(3, brokerEpoch: 10, from: 0, isEligible: true, now: at(1))
@@ -299,7 +311,7 @@ struct LeaderISRTests {
         #expect(it.shrinkIfLagging(maxLag: .seconds(30), now: at(100))?.members.map(\.id) == [1])
     }
 
-    @Test func `ignores an older state and stays alone while recovering`() {
+    @Test func `a recovering leader ignores stale partition state and does not expand the ISR`() {
         var it = leader(state(isr: [1], recovering: true), minInSync: 1)
         #expect(it.stateChanged(state(partitionEpoch: 6, isr: [1, 2]), now: at(1)) == false)
         #expect(it.inSyncReplicas == [1])
@@ -309,7 +321,7 @@ struct LeaderISRTests {
     }
 }
 
-@Suite("A follower")
+@Suite("FollowerReplica")
 struct FollowerReplicaTests {
     private func follower(end: Offset, highWatermark: Offset = 0) -> FollowerReplica {
         FollowerReplica(
@@ -317,7 +329,7 @@ struct FollowerReplicaTests {
         )
     }
 
-    @Test func `promises only what is synced`() {
+    @Test func `a follower's fetch offset advances only after the records are synced`() {
         var it = follower(end: 3)
         it.appended(upTo: 8)
         #expect(it.acknowledgedEnd == 3)
@@ -325,7 +337,8 @@ struct FollowerReplicaTests {
         #expect(it.acknowledgedEnd == 8)
     }
 
-    @Test func `shows at most what it holds`() {
+    @Test func `a follower's high watermark is capped at its log end offset and does not decrease`()
+    {
         var it = follower(end: 3)
         #expect(it.leaderHighWatermark(5) == true)
         #expect(it.highWatermark == 3)
@@ -333,7 +346,8 @@ struct FollowerReplicaTests {
         #expect(it.highWatermark == 3)
     }
 
-    @Test func `cuts where both histories may still agree`() {
+    @Test func `a diverged follower truncates to the last offset that may match the leader's log`()
+    {
         let it = follower(end: 20)
         let same = it.truncationPoint(
             divergingEpoch: 2, leaderEnd: 12, ownEpoch: 2, ownEnd: 15)
@@ -349,7 +363,8 @@ struct FollowerReplicaTests {
         #expect(unknown == 0)
     }
 
-    @Test func `forgets what a truncation cut`() {
+    @Test func `a truncation lowers a follower's log end offset, fetch offset and high watermark`()
+    {
         var it = follower(end: 20, highWatermark: 9)
         it.truncated(to: 7)
         #expect(it.logEnd == 7)

@@ -6,7 +6,7 @@ import Testing
 /// Milliseconds since the start, so that a test reads as a table of times.
 private func ms(_ count: Int64) -> Instant { Instant(nanoseconds: count * 1_000_000) }
 
-@Suite("A leader's lease")
+@Suite("LeadershipLease")
 struct LeadershipLeaseTests {
     private func lease(
         longest: Duration = .seconds(2), idleMax: Duration = .milliseconds(500)
@@ -18,7 +18,7 @@ struct LeadershipLeaseTests {
                 activationGrace: .milliseconds(500)))
     }
 
-    /// Heartbeats sent every 200 ms, the last at 1000.
+    /// Returns a lease that was renewed by a heartbeat every 200 ms, the last one sent at 1000 ms.
     private func held() -> LeadershipLease {
         var it = lease()
         for sent in stride(from: Int64(0), through: 1_000, by: 200) {
@@ -27,39 +27,39 @@ struct LeadershipLeaseTests {
         return it
     }
 
-    @Test func `is not there before a heartbeat was answered`() {
+    @Test func `the lease is not held before the first heartbeat response`() {
         #expect(!lease().isHeld(at: ms(0)))
     }
 
-    @Test func `lasts from the sending of the last answered heartbeat`() {
+    @Test func `the lease is measured from when the last acknowledged heartbeat was sent`() {
         let it = held()
         #expect(it.isHeld(at: ms(1_999)))
         #expect(!it.isHeld(at: ms(2_000)))
     }
 
-    @Test func `is no longer than the controller counts on`() {
+    @Test func `the lease never exceeds the maximum that the controller assumes`() {
         var it = lease(longest: .milliseconds(600))
         it.heartbeatAnswered(sentAt: ms(0))
         #expect(it.expiry == ms(600))
     }
 
-    @Test func `leaves time for a deposed controller to fall silent`() {
-        // It answers for 1.5 s, its successor is there after 1 s and fences 0.5 s later.
+    @Test func `the lease is shortened to allow for a deposed controller that still responds`() {
+        // The deposed controller responds for 1.5 s. Its successor is elected after 1 s and fences 0.5 s later.
         var it = lease(idleMax: .milliseconds(1_500))
         it.heartbeatAnswered(sentAt: ms(0))
         #expect(it.expiry == ms(400))
     }
 
-    @Test func `ends half a grace after the connection broke`() {
+    @Test func `the lease ends half a grace period after the heartbeat connection fails`() {
         var it = held()
         it.connectionLost(at: ms(1_050))
         #expect(it.expiry == ms(1_200))
-        // Further attempts fail: the break was the first one.
+        // Failed reconnects change nothing, because only the first disconnect counts.
         it.connectionLost(at: ms(1_100))
         #expect(it.expiry == ms(1_200))
     }
 
-    @Test func `goes on when a heartbeat is answered on another connection`() {
+    @Test func `a heartbeat response on a new connection renews the lease`() {
         var it = held()
         it.connectionLost(at: ms(1_050))
         it.heartbeatAnswered(sentAt: ms(1_070))
@@ -68,7 +68,8 @@ struct LeadershipLeaseTests {
         #expect(it.expiry == ms(1_650))
     }
 
-    @Test func `lasts a new controller's grace if the old one's process is gone`() {
+    @Test func `the lease lasts for the activation grace period if the controller process is down`()
+    {
         var it = held()
         it.connectionLost(at: ms(1_050))
         it.controllerGone()
@@ -77,7 +78,7 @@ struct LeadershipLeaseTests {
         #expect(it.expiry == ms(1_550))
     }
 
-    @Test func `is never made longer by bad news`() {
+    @Test func `a disconnect or controller change never extends the lease beyond its grant`() {
         var it = held()
         it.connectionLost(at: ms(1_900))
         it.controllerGone()
@@ -89,11 +90,11 @@ struct LeadershipLeaseTests {
         #expect(it.expiry == ms(2_000))
     }
 
-    @Test func `ends before a new controller may fence`() {
+    @Test func `the lease ends before a new controller can fence the broker`() {
         var it = held()
         it.controllerChanged(at: ms(1_100))
         #expect(it.expiry == ms(1_400))
-        // What is known of the old one's machine then changes nothing.
+        // Learning that the old controller is down does not extend the lease afterwards.
         it.connectionLost(at: ms(1_110))
         it.controllerGone()
         #expect(it.expiry == ms(1_400))
@@ -101,7 +102,7 @@ struct LeadershipLeaseTests {
         #expect(it.expiry == ms(2_200))
     }
 
-    @Test func `ends at once when the controller does not count on the broker`() {
+    @Test func `the lease ends immediately when the broker is fenced or loses its registration`() {
         var it = held()
         it.lost()
         #expect(!it.isHeld(at: ms(1_000)))

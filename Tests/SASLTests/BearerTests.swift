@@ -21,7 +21,7 @@ struct BearerTests {
         rules.audiences = ["kafka"]
     }
 
-    /// What the server says to a token at a second.
+    /// Returns the server's result for a token presented at the given time in seconds.
     private func answer(
         _ token: String, at second: Int64 = 1500, _ rules: TokenRules, as name: String = ""
     ) throws(LoginRefusal) -> ServerExchange.Step {
@@ -37,7 +37,9 @@ struct BearerTests {
     }
 
     @Test(arguments: [Fixture.rsaToken, Fixture.ecToken])
-    func `lets in who shows a token that is signed`(_ token: String) throws {
+    func `a correctly signed token authenticates its subject and a tampered one fails`(
+        _ token: String
+    ) throws {
         let ann = ProvenIdentity(principal: "User:ann", expiry: Timestamp(2_000_000))
         #expect(try answer(token, rules) == .proved(ann, answer: .empty))
         #expect(try answer(token, rules, as: "a=ann") == .proved(ann, answer: .empty))
@@ -51,14 +53,14 @@ struct BearerTests {
         }
     }
 
-    @Test func `refuses a token before its time and behind it`() throws {
+    @Test func `a token is rejected outside its validity period plus the clock skew`() throws {
         #expect(throws: Never.self) { try answer(Fixture.ecToken, at: 2029, rules) }
         #expect(throws: LoginRefusal.self) { try answer(Fixture.ecToken, at: 2030, rules) }
         #expect(throws: Never.self) { try answer(Fixture.ecToken, at: 970, rules) }
         #expect(throws: LoginRefusal.self) { try answer(Fixture.ecToken, at: 969, rules) }
     }
 
-    @Test func `refuses a token that is not for this cluster`() {
+    @Test func `a token with the wrong issuer, audience, scopes or subject claim is rejected`() {
         let changes: [(inout TokenRules) -> Void] = [
             { $0.issuer = "https://other.example" }, { $0.audiences = ["elsewhere"] },
             { $0.scopes = ["read", "admin"] }, { $0.subjectClaim = "email" },
@@ -73,7 +75,7 @@ struct BearerTests {
         #expect(throws: Never.self) { try answer(Fixture.rsaToken, rules) }
     }
 
-    @Test func `takes tokens without a signature only where it is told to`() throws {
+    @Test func `an unsigned token is accepted only if unsigned tokens are enabled`() throws {
         let credentials = try ClientCredentials(
             .oauthBearer,
             options: [
@@ -95,7 +97,7 @@ struct BearerTests {
     }
 
     @Test(arguments: ["", "a.b", "a.b.c", "..", "e30.e30.", "bnVsbA.bnVsbA.", "a b"])
-    func `refuses what is no token`(_ text: String) {
+    func `a malformed JWT is rejected`(_ text: String) {
         var open = TokenRules()
         open.isUnsigned = true
         #expect(throws: LoginRefusal.self) { try answer(text, open) }
@@ -104,12 +106,12 @@ struct BearerTests {
     @Test(arguments: [
         "", "{}", #"{"keys":[]}"#, #"{"keys":[{"kty":"RSA","n":"AQAB","e":"AQAB"}]}"#,
     ])
-    func `needs keys that may be used`(_ text: String) {
+    func `a JWKS without a usable key is rejected`(_ text: String) {
         #expect(throws: WebKeySet.ParseError.self) { try WebKeySet(parsing: text) }
     }
 }
 
-/// Made once with OpenSSL, for ann, from second 1000 to 2000.
+/// Keys and tokens generated with OpenSSL. The tokens are for user ann and are valid from second 1000 to 2000.
 private enum Fixture {
     static let modulus = """
         t8aD70pTOv5tCheyKY9qK2tnQ2rjijZVJFfnPEmUKNU6Ks_HTEfBrNTGAVFbIa-h2UMLNSNvD9Zj4DzGjdEAr88tbw\

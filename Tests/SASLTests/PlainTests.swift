@@ -16,7 +16,7 @@ struct PlainTests {
         }
     }
 
-    @Test func `lets in who knows the password`() {
+    @Test func `PLAIN authenticates a user with the correct password`() {
         let ann = ProvenIdentity(principal: "User:ann")
         #expect(result(of: "\0ann\0secret") == .success(ann))
         #expect(result(of: "ann\0ann\0secret") == .success(ann))
@@ -25,7 +25,7 @@ struct PlainTests {
         #expect(client.opening.text == "\0ann\0secret")
     }
 
-    @Test func `says the same of a wrong password and of an unknown user`() {
+    @Test func `PLAIN returns the same error for a wrong password and an unknown user`() {
         for user in ["ann", "bob"] {
             let words = "Authentication failed for user \(user): Invalid username or password"
             #expect(result(of: "\0\(user)\0wrong!") == .failure(.open(words)))
@@ -35,7 +35,7 @@ struct PlainTests {
     @Test(arguments: [
         "", "ann", "\0ann", "\0\0secret", "\0ann\0", "bob\0ann\0secret", "\0a\0b\0c\0d",
     ])
-    func `refuses what is no name and password`(_ message: String) {
+    func `a malformed PLAIN message is rejected`(_ message: String) {
         #expect(throws: LoginRefusal.self) { try result(of: message).get() }
     }
 }

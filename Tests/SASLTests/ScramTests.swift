@@ -5,7 +5,7 @@ import Testing
 
 @testable import SASL
 
-/// A user `user` with the password `pencil`, as the examples of the standards have him.
+/// The credential from the RFC examples: user `user` with password `pencil`.
 struct Pencil {
     let mechanism: ScramMechanism
     let salt: SharedBytes
@@ -53,7 +53,7 @@ struct ScramTests {
             nonce: clientNonce, now: Timestamp(0))
     }
 
-    @Test func `speaks as the example of RFC 7677 does`() throws {
+    @Test func `the SCRAM exchange matches the example in RFC 7677`() throws {
         var (client, server) = (client(), server())
         let knowledge = try pencil.knowledge
         #expect(client.opening.text == "n,,n=user,r=\(clientNonce)")
@@ -72,7 +72,9 @@ struct ScramTests {
         #expect(try client.received(last) == nil)
     }
 
-    @Test func `refuses a wrong password, and words of another exchange`() throws {
+    @Test func `the SCRAM server rejects a wrong password and a nonce from another exchange`()
+        throws
+    {
         let knowledge = try pencil.knowledge
         var (client, server) = (client(password: "pen"), server())
         guard case .challenge(let challenge) = try server.received(client.opening, knowledge) else {
@@ -86,7 +88,7 @@ struct ScramTests {
         #expect(throws: LoginRefusal.self) { try other.received(foreign, knowledge) }
     }
 
-    @Test func `lets no server in that does not know the password`() throws {
+    @Test func `the SCRAM client rejects an invalid server signature`() throws {
         var client = client()
         _ = try client.received(
             SharedBytes(utf8: "r=\(clientNonce)more,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096"))
@@ -100,12 +102,12 @@ struct ScramTests {
         "r=rOprNGfwEbeRWgbNEkqOx,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=2000000000",
         "r=rOprNGfwEbeRWgbNEkqOx,s=?,i=4096", "e=other-error", "",
     ])
-    func `does not go on with a challenge that cannot be`(_ challenge: String) {
+    func `the SCRAM client rejects an invalid server-first message`(_ challenge: String) {
         var client = client()
         #expect(throws: LoginFailure.self) { try client.received(SharedBytes(utf8: challenge)) }
     }
 
-    @Test func `takes names with commas and equals signs`() throws {
+    @Test func `commas and equals signs in a SCRAM user name are escaped`() throws {
         let opening = client("a=b,c=2C").opening
         #expect(opening.text.hasPrefix("n,,n=a=3Db=2Cc=3D2C,r="))
         #expect(ScramClientFirst(opening)?.user == "a=b,c=2C")
@@ -113,7 +115,7 @@ struct ScramTests {
         #expect(ScramText.unescaped("a=2") == nil)
     }
 
-    @Test func `knows delegation tokens by their extension`() {
+    @Test func `the tokenauth extension marks a SCRAM user name as a delegation token id`() {
         let first = ScramClientFirst(user: "id", nonce: "n", isToken: true)
         #expect(first.text == "n,,n=id,r=n,tokenauth=true")
         #expect(ScramClientFirst(SharedBytes(utf8: first.text)) == first)
@@ -123,7 +125,7 @@ struct ScramTests {
         "", "n,,", "n,,n=a", "y,,n=a,r=b", "p=tls-unique,,n=a,r=b", "n,,r=b,n=a", "n,,n=,r=b",
         "n,x,n=a,r=b", "n,,n=a,r=", "n,,n=a=,r=b",
     ])
-    func `refuses a beginning that is none`(_ text: String) {
+    func `a malformed SCRAM client-first message is rejected`(_ text: String) {
         #expect(ScramClientFirst(SharedBytes(utf8: text)) == nil)
     }
 }

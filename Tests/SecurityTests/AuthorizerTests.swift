@@ -2,7 +2,7 @@ import Model
 import Security
 import Testing
 
-@Suite("An authorizer")
+@Suite("Authorizer")
 struct AuthorizerTests {
     private let ann: Identifier = "User:ann"
     private let bob: Identifier = "User:bob"
@@ -13,7 +13,7 @@ struct AuthorizerTests {
             Authorizer.Settings(superUsers: ["User:root"], allowsWhatNoRuleNames: isOpen), rules)
     }
 
-    @Test func `lets super users do everything, and others what a rule allows`() {
+    @Test func `super users may do everything and other users only what an ACL allows`() {
         let rules = authorizer([AccessRule(.allow, ann, .read, on: .topic, "t")])
         #expect(rules.allows("User:root", from: here, to: .delete, .topic, "t"))
         #expect(rules.allows(ann, from: here, to: .read, .topic, "t"))
@@ -23,7 +23,7 @@ struct AuthorizerTests {
         #expect(!rules.allows(bob, from: here, to: .read, .topic, "t"))
     }
 
-    @Test func `lets nobody but super users in before it knows the rules`() {
+    @Test func `only super users are authorized before the ACLs are loaded`() {
         for isOpen in [true, false] {
             let early = Authorizer(
                 beforeRulesOf: .init(superUsers: ["User:root"], allowsWhatNoRuleNames: isOpen))
@@ -32,14 +32,14 @@ struct AuthorizerTests {
                 #expect(!early.allows(ann, from: here, to: operation, .cluster, "kafka-cluster"))
             }
             #expect(!early.allowsSome(ann, from: here, to: .write, .topic))
-            // Nodes that are nobody special have to find together before they know the rules.
+            // The exception is CLUSTER_ACTION: nodes must form a quorum before they can load the ACLs.
             #expect(
                 early.allows(ann, from: here, to: .clusterAction, .cluster, "kafka-cluster")
                     == isOpen)
         }
     }
 
-    @Test func `lets a denial win, whatever names it`() {
+    @Test func `a DENY takes precedence over an ALLOW regardless of its pattern`() {
         for denied in [
             AccessRule(.deny, ann, .write, on: .topic, "orders"),
             AccessRule(.deny, AccessRule.everybody, .write, on: .topic, AccessRule.wildcard),
@@ -54,7 +54,7 @@ struct AuthorizerTests {
         }
     }
 
-    @Test func `heeds addresses, prefixes and the wildcard`() {
+    @Test func `ACLs match by host, name prefix and wildcard`() {
         let rules = authorizer([
             AccessRule(.allow, ann, from: here, .read, on: .topic, AccessRule.wildcard),
             AccessRule(.allow, bob, .read, on: .topic, "ö", pattern: .prefixed),
@@ -65,7 +65,7 @@ struct AuthorizerTests {
         #expect(!rules.allows(bob, from: here, to: .read, .topic, "o"))
     }
 
-    @Test func `shows what may be used or changed, and denies no more than is denied`() {
+    @Test func `an ALLOW implies the matching describe operation but a DENY does not`() {
         for operation in [AccessOperation.read, .write, .delete, .alter, .describe, .all] {
             let rules = authorizer([AccessRule(.allow, ann, operation, on: .topic, "t")])
             #expect(rules.allows(ann, from: here, to: .describe, .topic, "t"), "\(operation)")
@@ -80,14 +80,15 @@ struct AuthorizerTests {
         #expect(denied.allows(ann, from: here, to: .describe, .topic, "t"))
     }
 
-    @Test func `opens to everybody only what no rule is about`() {
+    @Test func `allow-everyone applies only to resources that have no ACL`() {
         let rules = authorizer([AccessRule(.allow, ann, .read, on: .topic, "t")], isOpen: true)
         #expect(rules.allows(bob, from: here, to: .write, .topic, "free"))
         #expect(!rules.allows(bob, from: here, to: .read, .topic, "t"))
         #expect(!rules.allows(ann, from: here, to: .write, .topic, "t"))
     }
 
-    @Test func `leaves nodes their rights until a rule is about these`() {
+    @Test
+    func `allow-everyone grants CLUSTER_ACTION until an ACL names that operation or denies it`() {
         func may(_ operation: AccessOperation, _ rules: AccessRule...) -> Bool {
             authorizer(rules, isOpen: true).allows(
                 AccessRule.anonymous, from: here, to: operation, .cluster, "kafka-cluster")
@@ -103,7 +104,7 @@ struct AuthorizerTests {
         #expect(!may(.clusterAction, denial))
     }
 
-    @Test func `knows who may write somewhere`() {
+    @Test func `allowsSome reports whether a principal may write to at least one topic`() {
         let one = authorizer([AccessRule(.allow, ann, .write, on: .topic, "t")])
         #expect(one.allowsSome(ann, from: here, to: .write, .topic))
         #expect(!one.allowsSome(bob, from: here, to: .write, .topic))
@@ -116,7 +117,7 @@ struct AuthorizerTests {
         #expect(!denied.allowsSome(ann, from: here, to: .write, .topic))
     }
 
-    @Test func `knows networks by their addresses`() {
+    @Test func `an ACL host in CIDR notation matches IPv4 and IPv6 addresses in its range`() {
         let rules = authorizer([
             AccessRule(.allow, ann, from: "10.1.0.0/12", .read, on: .topic, "t"),
             AccessRule(.deny, ann, from: "10.2.3.4/32", .read, on: .topic, "t"),

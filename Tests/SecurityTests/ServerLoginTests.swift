@@ -6,7 +6,7 @@ import Testing
 
 @testable import Security
 
-@Suite("A login at a server")
+@Suite("ServerLogin")
 struct ServerLoginTests {
     private var login: ServerLogin
     private let start = Instant(nanoseconds: 1_000_000_000)
@@ -42,7 +42,10 @@ struct ServerLoginTests {
         login.verdict(on: question, at: start + length) == .served
     }
 
-    @Test mutating func `begins with versions, a handshake and a token`() {
+    @Test
+    mutating func
+        `only ApiVersions, the handshake and SASL tokens are served before authentication`()
+    {
         #expect(isServed(.versions))
         #expect(isServed(.handshake))
         #expect(!isServed(.token))
@@ -59,12 +62,12 @@ struct ServerLoginTests {
     }
 
     @Test(arguments: ["GSSAPI", "SCRAM-SHA-512", "plain", ""])
-    mutating func `is refused by what is not enabled`(_ name: String) {
+    mutating func `a handshake for a mechanism that is not enabled is rejected`(_ name: String) {
         #expect(handshake(name) == .unsupportedSaslMechanism)
         #expect(login.mechanismNames == ["PLAIN", "SCRAM-SHA-256"])
     }
 
-    @Test mutating func `tells of wrong credentials no more than that they are wrong`() {
+    @Test mutating func `an unknown SCRAM user gets only the generic invalid credentials error`() {
         #expect(handshake("SCRAM-SHA-256") == .none)
         guard case .challenge = say("n,,n=nobody,r=x") else {
             Issue.record("who is unknown is challenged like all")
@@ -81,14 +84,14 @@ struct ServerLoginTests {
         #expect(cause.contains("nobody"))
     }
 
-    @Test mutating func `takes tokens as they are after an old handshake`() {
+    @Test mutating func `the server expects raw SASL tokens after SaslHandshake v0`() {
         #expect(login.handshake("PLAIN", isFramed: false, nonce: "n", at: start) == .none)
         #expect(login.awaitsBareToken)
         #expect(say("\0ann\0a") == .proved(answer: .empty, lifetime: .zero))
         #expect(!login.awaitsBareToken)
     }
 
-    @Test mutating func `is not taken twice where sessions do not end`() {
+    @Test mutating func `re-authentication is rejected if the session has no expiry`() {
         #expect(handshake("PLAIN") == .none)
         _ = say("\0ann\0a")
         #expect(isServed(.handshake))
@@ -96,7 +99,9 @@ struct ServerLoginTests {
         #expect(isServed(.other))
     }
 
-    @Test mutating func `is renewed before the session ends, by the same user and mechanism`() {
+    @Test
+    mutating func `re-authentication extends the session and requires the same user and mechanism`()
+    {
         login = Self.login(sessionMax: .seconds(10))
         #expect(handshake("PLAIN") == .none)
         #expect(say("\0ann\0a") == .proved(answer: .empty, lifetime: .seconds(10)))
@@ -110,7 +115,7 @@ struct ServerLoginTests {
         #expect(
             say("\0ann\0a", after: .seconds(9)) == .proved(answer: .empty, lifetime: .seconds(10)))
         #expect(isServed(.other, after: .seconds(19)))
-        // Not more often than once a second.
+        // Re-authentication is limited to once per second.
         #expect(handshake("PLAIN", after: .milliseconds(9_500)) == .illegalSaslState)
 
         var other = self

@@ -4,13 +4,13 @@ import Model
 
 @testable import ShareState
 
-/// A shard with a household that appends at once, and a coordinator that takes over.
+/// A test fixture that drives a `ShareStateShard` with an in-memory log. Writes are appended immediately.
 final class ShareStatePlay {
     var shard: ShareStateShard
     var now = Instant.zero
     private(set) var log: [(offset: Offset, record: ShareStateRecord)] = []
     private(set) var end = Offset.zero
-    /// Where the log could be cut last.
+    /// The offset of the most recent prune effect.
     private(set) var prunedBelow: Offset?
     /// Partitions that were deleted.
     var gone: Set<PartitionKey> = []
@@ -25,7 +25,7 @@ final class ShareStatePlay {
 
     var time: Timestamp { Timestamp(now.nanoseconds / 1_000_000) }
 
-    /// The next coordinator: it knows what is in the log.
+    /// Simulates a failover: returns a new coordinator that has loaded the unpruned part of the log.
     func successor() -> ShareStatePlay {
         let next = ShareStatePlay(shard.settings)
         (next.now, next.log, next.end, next.gone) = (now, log, end, gone)
@@ -103,7 +103,7 @@ final class ShareStatePlay {
         return replies[ticket]
     }
 
-    // MARK: The household
+    // MARK: Driver
 
     private func perform(_ effects: [ShareStateEffect]) {
         for effect in effects {
@@ -121,7 +121,7 @@ final class ShareStatePlay {
         }
     }
 
-    /// What is known, as `epoch/leader start+complete batches`.
+    /// Formats a partition's state as `epoch/leader start+complete batches`.
     func shown(_ partition: Int32 = 0) -> String? {
         shard.state(of: Self.key(partition)).map { state in
             let start = "\(state.startOffset.rawValue)+\(state.deliveryCompleteCount)"
@@ -141,7 +141,7 @@ final class ShareStatePlay {
         }.joined()
     }
 
-    /// `0-9:2x1 10:0x2`: offsets, delivery state and count.
+    /// Parses batches such as `0-9:2x1 10:0x2`: offsets, delivery state and delivery count.
     static func batches(_ text: String) -> [StoredBatch] {
         text.split(separator: " ").compactMap { part in
             let numbers = part.split { ":-x".contains($0) }.compactMap { Int64($0) }

@@ -6,9 +6,9 @@ import Testing
 
 @testable import ShareState
 
-@Suite("The state of a share partition")
+@Suite("ShareStateShard requests")
 struct ShareStateShardTests {
-    @Test func `begins with its group, not with who reads or writes it`() {
+    @Test func `share state must be initialized before it can be read or written`() {
         let play = ShareStatePlay()
         #expect(play.read() == .refused(.invalidRequest))
         #expect(play.write(start: 0, "0-9:2x1") == .refused(.invalidRequest))
@@ -21,7 +21,8 @@ struct ShareStateShardTests {
         #expect(play.shown(1) == "0/0 -1+-1 ")
     }
 
-    @Test func `is refused for what cannot be a partition`() {
+    @Test
+    func `share state requests with a negative partition, epoch or start offset are rejected`() {
         let play = ShareStatePlay()
         #expect(play.initialize(-1) == .refused(.invalidRequest))
         #expect(play.initialize(start: -2) == .refused(.invalidRequest))
@@ -33,7 +34,7 @@ struct ShareStateShardTests {
         #expect(play.log.isEmpty)
     }
 
-    @Test func `begins nowhere that no log gets to`() {
+    @Test func `a start offset too close to Int64.max is rejected`() {
         let play = ShareStatePlay()
         let last = Int64.max - Int64(Int32.max)
         for start in [last + 1, .max] {
@@ -44,11 +45,11 @@ struct ShareStateShardTests {
         #expect(play.shown() == "0/0 \(last)+0 ")
     }
 
-    @Test func `is written by its newest leader only`() throws {
+    @Test func `share state reads and writes from an older leader epoch are fenced`() throws {
         let play = ShareStatePlay()
         play.initialize()
         let before = try #require(play.read(leader: 2))
-        // What it reads is as it was; that it reads is stored.
+        // The read returns the previous state and persists the new leader epoch.
         #expect(before == .state(StoredShareState()))
         #expect(play.kinds == "su")
         #expect(play.read(leader: 2) != nil)
@@ -64,7 +65,7 @@ struct ShareStateShardTests {
         #expect(next.shown() == play.shown())
     }
 
-    @Test func `is set anew with a state epoch that is not lower`() {
+    @Test func `initializing with a higher state epoch resets the state and fences other epochs`() {
         let play = ShareStatePlay()
         play.initialize(epoch: 1)
         play.read(leader: 4)
@@ -72,9 +73,9 @@ struct ShareStateShardTests {
         #expect(play.initialize(epoch: 0, start: 0) == .refused(.fencedStateEpoch))
         #expect(play.initialize(epoch: 2, start: 7) == .done)
         #expect(play.shown() == "2/4 7+0 ")
-        // Who has read before does not know.
+        // A leader that read the state before the reset is fenced.
         #expect(play.write(leader: 4, epoch: 1, start: 30) == .refused(.fencedStateEpoch))
-        // Nor does who has read what a group of the same name had.
+        // So is a leader with a higher state epoch, which it read for an earlier group with the same ID.
         #expect(play.write(leader: 4, epoch: 3, start: 30) == .refused(.fencedStateEpoch))
         let next = play.successor()
         #expect(next.shown() == "2/4 7+0 ")
@@ -82,7 +83,7 @@ struct ShareStateShardTests {
         #expect(next.write(leader: 3, epoch: 2, start: 30) == .refused(.fencedLeaderEpoch))
     }
 
-    @Test func `stays as it is when its group sets it up again`() {
+    @Test func `a repeated initialization keeps the share state unless it sets a start offset`() {
         let play = ShareStatePlay()
         play.initialize(epoch: 1)
         play.write(leader: 4, epoch: 1, start: 20, complete: 2, "22-23:2x1")
@@ -92,8 +93,10 @@ struct ShareStateShardTests {
         #expect(play.shown() == "1/4 7+0 ")
     }
 
-    /// Kafka's own example of what must not get lost: the batch in the middle is acknowledged by nobody.
-    @Test(arguments: [0, 1, 500]) func `loses nothing that was not told again`(_ updates: Int) {
+    /// This is Kafka's example of state that must not be lost: no member acknowledges the middle batch.
+    @Test(arguments: [0, 1, 500]) func `state batches that later writes do not mention are kept`(
+        _ updates: Int
+    ) {
         var settings = ShareStateSettings()
         settings.updatesPerSnapshot = updates
         let play = ShareStatePlay(settings)
@@ -106,7 +109,7 @@ struct ShareStateShardTests {
         #expect(play.kinds == [0: "ssss", 1: "susu", 500: "suuu"][updates])
     }
 
-    @Test func `does not go back when a write comes again`() {
+    @Test func `a retried write does not move the start offset backwards`() {
         let play = ShareStatePlay()
         play.initialize()
         play.write(start: 10, complete: 1, "12:2x1")
@@ -116,7 +119,7 @@ struct ShareStateShardTests {
         #expect(play.successor().shown() == play.shown())
     }
 
-    @Test func `is gone when it is deleted, for the next coordinator too`() {
+    @Test func `deleted share state stays deleted after a coordinator failover`() {
         let play = ShareStatePlay()
         play.initialize(epoch: 3)
         play.write(epoch: 3, start: 10)
@@ -124,11 +127,11 @@ struct ShareStateShardTests {
         #expect(play.kinds == "su-")
         #expect(play.shown() == nil)
         #expect(play.successor().shown() == nil)
-        // Nothing is left to be fenced by.
+        // The old state epoch is gone, so a lower one is not fenced.
         #expect(play.initialize(epoch: 0) == .done)
     }
 
-    @Test func `has a limit that its record can hold`() {
+    @Test func `a write that exceeds the state batch limit is rejected`() {
         let play = ShareStatePlay()
         play.initialize()
         let many = (0...ShareStateShard.batchesMax).compactMap { number in
@@ -141,11 +144,11 @@ struct ShareStateShardTests {
     }
 }
 
-@Suite("The log of share state")
+@Suite("Share state log")
 struct ShareStateLogTests {
     private let day = Duration.hours(24)
 
-    @Test func `is cut below the oldest snapshot that is needed`() {
+    @Test func `the share state log is pruned below the oldest snapshot that is still needed`() {
         let play = ShareStatePlay()
         play.initialize(0)
         play.initialize(1)
@@ -167,7 +170,7 @@ struct ShareStateLogTests {
         #expect(play.prunedBelow == play.end)
     }
 
-    @Test func `is not held up by who is quiet, nor written to while all are`() {
+    @Test func `cold share partitions are snapshotted only when they block log pruning`() {
         var settings = ShareStateSettings()
         settings.updatesPerSnapshot = 10
         let play = ShareStatePlay(settings)
@@ -176,7 +179,7 @@ struct ShareStateLogTests {
         #expect(play.end == Offset(3))
         for offset in 0..<40 as Range<Int64> { play.write(2, start: offset) }
         play.pass(day)
-        // The last snapshot of each, and nothing else.
+        // Only the latest snapshot of each partition remains.
         #expect(play.prunedBelow == play.end - 3)
         let end = play.end
         play.pass(day)
@@ -184,7 +187,7 @@ struct ShareStateLogTests {
         #expect(play.successor().shown(2) == "0/0 39+-1 ")
     }
 
-    @Test func `forgets partitions that were deleted, even if nobody coordinated then`() {
+    @Test func `the state of deleted partitions is removed, even if deleted during a failover`() {
         let play = ShareStatePlay()
         for partition in 0..<250 as Range<Int32> { play.initialize(partition) }
         play.gone = Set((0..<240 as Range<Int32>).map { ShareStatePlay.key($0).partition })
@@ -197,7 +200,7 @@ struct ShareStateLogTests {
         #expect(play.shard.count == 10)
     }
 
-    @Test func `is read even if its snapshot is missing`() throws {
+    @Test func `an update record is loaded even if its snapshot is missing`() throws {
         let play = ShareStatePlay()
         play.initialize(epoch: 2)
         play.write(epoch: 2, start: 10, "12:2x1")
@@ -206,7 +209,7 @@ struct ShareStateLogTests {
         #expect(shard.state(of: ShareStatePlay.key())?.startOffset == Offset(10))
     }
 
-    @Test func `has the records that Kafka writes`() throws {
+    @Test func `share state is logged as Kafka's snapshot, update and tombstone records`() throws {
         let play = ShareStatePlay()
         play.initialize(epoch: 1, start: 3)
         play.write(epoch: 1, start: 4, complete: 2, "6-7:2x1")
@@ -228,9 +231,10 @@ struct ShareStateLogTests {
     }
 }
 
-@Suite("The name of a share partition")
+@Suite("ShareStateKey")
 struct ShareStateKeyTests {
-    @Test func `is read as it is written, colons in the group's included`() {
+    @Test func `a share partition key round-trips through text, even with colons in the group ID`()
+    {
         for group in ["g", "a:b", ":", "a b"] {
             let key = ShareStatePlay.key(3, Identifier(group))
             #expect(ShareStateKey(Identifier(key.description)) == key)

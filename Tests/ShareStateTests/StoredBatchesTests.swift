@@ -3,7 +3,7 @@ import Testing
 
 @testable import ShareState
 
-@Suite("Batches of a share partition")
+@Suite("StoredBatches")
 struct StoredBatchesTests {
     private func merged(_ texts: String..., start: Int64 = 0) -> String {
         var batches = StoredBatches(texts.flatMap(ShareStatePlay.batches))
@@ -11,7 +11,7 @@ struct StoredBatchesTests {
         return ShareStatePlay.text(batches)
     }
 
-    @Test func `are one where they say the same of neighbours`() {
+    @Test func `adjacent state batches with equal state and delivery count are merged`() {
         #expect(merged("0-9:0x1", "10-19:0x1") == "0-19:0x1")
         #expect(merged("10-19:0x1", "0-9:0x1") == "0-19:0x1")
         #expect(merged("0-9:0x1", "20-29:0x1", "10-19:0x1") == "0-29:0x1")
@@ -20,7 +20,7 @@ struct StoredBatchesTests {
         #expect(merged("0-9:0x1", "5-14:0x1") == "0-14:0x1")
     }
 
-    @Test func `keep of each record how it was delivered furthest`() {
+    @Test func `overlapping state batches keep the most advanced state of each record`() {
         #expect(merged("0-9:0x1", "3-5:2x1") == "0-2:0x1 3-5:2x1 6-9:0x1")
         #expect(merged("0-9:2x1", "3-5:0x1") == "0-9:2x1")
         #expect(merged("0-9:2x1", "3-5:0x2") == "0-2:2x1 3-5:0x2 6-9:2x1")
@@ -32,14 +32,14 @@ struct StoredBatchesTests {
         #expect(merged("1:0x3 3:0x1 5:0x3", "0-9:0x2") == "0:0x2 1:0x3 2-4:0x2 5:0x3 6-9:0x2")
     }
 
-    @Test func `end where the group has gone on`() {
+    @Test func `state batches below the start offset are dropped`() {
         #expect(merged("0-9:0x1 10-19:2x1 20-29:0x2", start: 10) == "10-19:2x1 20-29:0x2")
         #expect(merged("0-9:0x1 10-19:2x1", start: 15) == "15-19:2x1")
         #expect(merged("0-9:0x1", start: 10) == "")
         #expect(merged("7-9:0x1", start: 3) == "7-9:0x1")
     }
 
-    @Test func `have offsets that a log can have`() {
+    @Test func `a state batch with an invalid offset range is rejected`() {
         func batch(_ first: Int64, _ last: Int64) -> StoredBatch? {
             StoredBatch(
                 first: Offset(first), last: Offset(last), deliveryState: 0, deliveryCount: 1)
@@ -51,8 +51,10 @@ struct StoredBatchesTests {
         #expect(merged("0-9223372036854775806:0x1", "5:0x2").hasPrefix("0-4:0x1 5:0x2 6-"))
     }
 
-    /// Against an array that knows every offset by itself.
-    @Test(arguments: 1...200) func `say what an array would`(seed: UInt64) {
+    /// Compares `StoredBatches` with a model that stores the state of each offset in an array.
+    @Test(arguments: 1...200) func `merging random state batches matches a per-offset model`(
+        seed: UInt64
+    ) {
         var chance = PRNG(seed: seed)
         var model: [(Int16, Int8)?] = Array(repeating: nil, count: 64)
         var batches = StoredBatches()

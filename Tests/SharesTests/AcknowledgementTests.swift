@@ -4,9 +4,9 @@ import Testing
 
 @testable import Shares
 
-@Suite("What a member of a share group says of its records")
+@Suite("Share acknowledgements")
 struct AcknowledgementTests {
-    @Test func `counts when it is stored`() {
+    @Test func `an acknowledgement takes effect only once it is persisted`() {
         let play = SharePlay(log: [10])
         play.stores = false
         play.fetch("a")
@@ -20,7 +20,8 @@ struct AcknowledgementTests {
         #expect(play.writes == [ShareWrite(startOffset: 10, finishedCount: 0, batches: [])])
     }
 
-    @Test func `moves the start past all that is over, and tells what is behind it`() {
+    @Test
+    func `the start offset advances past finished records, and writes list only later batches`() {
         let play = SharePlay(log: [10, 20, 30])
         play.fetch("a")
         play.say("a", 10, 19, .accept)
@@ -43,7 +44,7 @@ struct AcknowledgementTests {
             ])
     }
 
-    @Test func `is taken back when it cannot be stored`() {
+    @Test func `an acknowledgement is rolled back when its write fails`() {
         let play = SharePlay(log: [10])
         play.stores = false
         play.fetch("a")
@@ -56,7 +57,7 @@ struct AcknowledgementTests {
         #expect(play.say("a", 0, 9, .accept) == "stored")
     }
 
-    @Test func `frees the records if it cannot be stored and their time is over`() {
+    @Test func `records become available if their acknowledgement fails after the lock expired`() {
         let play = SharePlay(log: [10])
         play.stores = false
         play.fetch("a")
@@ -69,7 +70,7 @@ struct AcknowledgementTests {
         #expect(play.fetch("b") == ["0-9×2"])
     }
 
-    @Test func `is told for records that are over only when the next leader knows that`() {
+    @Test func `acknowledging finished records succeeds only once the start offset is persisted`() {
         let play = SharePlay(log: [10]) { $0.deliveriesMax = 2 }
         play.fetch("a")
         play.pass(.seconds(30))
@@ -86,7 +87,7 @@ struct AcknowledgementTests {
         #expect(play.successor().place == 10...10)
     }
 
-    @Test func `shares a write with what is said while another is under way`() {
+    @Test func `acknowledgements that arrive during a write are batched into the next write`() {
         let play = SharePlay(log: [10])
         play.stores = false
         play.fetch("a")
@@ -109,7 +110,7 @@ struct AcknowledgementTests {
         #expect(!play.begin())
     }
 
-    @Test func `counts as a whole or not at all`() {
+    @Test func `a request's acknowledgements for a partition are applied atomically`() {
         let play = SharePlay(log: [10, 20])
         play.fetch("a", 10)
         play.fetch("b", 10)
@@ -123,7 +124,7 @@ struct AcknowledgementTests {
         #expect(play.runs == ["0-9:a×1", "10-19:b×1"])
     }
 
-    @Test func `is refused for records that it does not have`() {
+    @Test func `an acknowledgement is rejected for records that the member has not acquired`() {
         let play = SharePlay(log: [10, 20])
         #expect(play.say("a", 0, 4, .accept) == "notAcquired", "nobody has any")
         play.fetch("a", 10)
@@ -140,14 +141,14 @@ struct AcknowledgementTests {
             [(0, 4, [1]), (4, 5, [1])], [(4, 5, [1]), (0, 1, [1])], [(-1, 4, [1])],
             [(0, Int64.max, [1])],
         ] as [[(Int64, Int64, [Int8])]])
-    func `is refused if it makes no sense`(batches: [(Int64, Int64, [Int8])]) {
+    func `malformed acknowledgement batches are rejected`(batches: [(Int64, Int64, [Int8])]) {
         let batches = batches.map {
             AcknowledgementBatch(first: Offset($0.0), last: Offset($0.1), types: $0.2)
         }
         #expect(ShareAcknowledgement(batches) == nil)
     }
 
-    @Test func `is well for records that are over and done anyway`() {
+    @Test func `acknowledging records below the start offset succeeds and has no effect`() {
         let play = SharePlay(log: [10, 20])
         play.fetch("a")
         play.partition.logStartMoved(to: 12)
@@ -158,7 +159,7 @@ struct AcknowledgementTests {
         #expect(play.place == 20...20)
     }
 
-    @Test func `gives it more time, and nothing is stored`() {
+    @Test func `a renew acknowledgement extends the lock without a write`() {
         let play = SharePlay(log: [10])
         play.fetch("a")
         play.pass(.seconds(20))
@@ -170,7 +171,7 @@ struct AcknowledgementTests {
         #expect(play.runs == ["0-9:free×1"])
     }
 
-    @Test func `gives it no more time where the group has it so`() {
+    @Test func `a renew acknowledgement is rejected when the group disables renewal`() {
         let play = SharePlay(log: [10]) { $0.allowsRenewal = false }
         play.fetch("a")
         #expect(play.say("a", 0, 1, .accept, .renew) == "renewalIsOff")

@@ -4,9 +4,9 @@ import Testing
 
 @testable import Shares
 
-@Suite("A member of a share group is given")
+@Suite("Share record acquisition")
 struct ShareClaimTests {
-    @Test func `batches whole, the last one although it exceeds the limit`() {
+    @Test func `a fetch acquires whole batches even if the last one exceeds the record limit`() {
         let play = SharePlay(log: [10, 25, 40])
         #expect(play.fetch("a", 15) == ["0-24×1"])
         #expect(play.fetch("b", 15) == ["25-39×1"])
@@ -15,7 +15,8 @@ struct ShareClaimTests {
         #expect(play.place == 0...40)
     }
 
-    @Test func `no record beyond a strict limit, and the next member goes on in the batch`() {
+    @Test
+    func `a strict fetch stops at the record limit, and the next fetch continues in that batch`() {
         let play = SharePlay(log: [10, 25])
         #expect(play.fetch("a", 4, strict: true) == ["0-3×1"])
         #expect(play.fetch("b", 8, strict: true) == ["4-11×1"])
@@ -23,12 +24,12 @@ struct ShareClaimTests {
         #expect(play.fetch("a", 0, strict: true) == [])
     }
 
-    @Test func `ranges of about the size that it asks for`() {
+    @Test func `acquired records are split into ranges of about the requested batch size`() {
         let play = SharePlay(log: [10, 20, 30, 40, 50])
         #expect(play.fetch("a", batchSize: 20) == ["0-19×1", "20-39×1", "40-49×1"])
     }
 
-    @Test func `what others gave back before what is new, with the count of deliveries`() {
+    @Test func `released records are redelivered before new ones, with a higher delivery count`() {
         let play = SharePlay(log: [10, 20, 30])
         play.fetch("a", 10)
         play.fetch("b", 10)
@@ -38,7 +39,7 @@ struct ShareClaimTests {
         #expect(play.next == 30)
     }
 
-    @Test func `single records out of a batch, if only they are free`() {
+    @Test func `a fetch acquires only the available records of a partly acknowledged batch`() {
         let play = SharePlay(log: [10])
         play.fetch("a")
         play.say(
@@ -48,7 +49,7 @@ struct ShareClaimTests {
         #expect(play.fetch("b") == ["1-1×2", "4-5×2"])
     }
 
-    @Test func `nothing new while as many records are in delivery as may be`() {
+    @Test func `no new records are acquired while the in-flight limit is reached`() {
         let play = SharePlay(log: [60, 120, 180]) { $0.inFlightMax = 100 }
         #expect(play.fetch("a") == ["0-119×1"])
         #expect(!play.hasRecords)
@@ -59,12 +60,12 @@ struct ShareClaimTests {
         #expect(play.fetch("b") == ["120-179×1"])
     }
 
-    @Test func `strictly no more than may be in delivery, if it is strict`() {
+    @Test func `a strict fetch does not exceed the in-flight limit`() {
         let play = SharePlay(log: [60, 120]) { $0.inFlightMax = 100 }
         #expect(play.fetch("a", strict: true) == ["0-99×1"])
     }
 
-    @Test func `what did not get to another, which counts as no delivery`() {
+    @Test func `an undone acquisition frees its records and does not count as a delivery`() {
         let play = SharePlay(log: [10, 20])
         play.fetch("a", 10)
         play.say("a", 0, 9, .release)
@@ -77,7 +78,7 @@ struct ShareClaimTests {
         #expect(play.fetch("c") == ["0-9×2", "10-19×1"])
     }
 
-    @Test func `no marker and nothing of an aborted transaction`() {
+    @Test func `transaction markers and aborted records are never acquired`() {
         let play = SharePlay(log: [5])
         play.append(5, isVoid: true)
         play.append(1, isVoid: true)
@@ -89,7 +90,7 @@ struct ShareClaimTests {
         #expect(play.place == 11...15)
     }
 
-    @Test func `nothing that compaction has taken away meanwhile, and the start passes it`() {
+    @Test func `records removed by compaction are skipped and the start offset moves past them`() {
         let play = SharePlay(log: [10, 20, 30])
         play.fetch("a")
         play.say("a", 0, 29, .release)
@@ -105,7 +106,8 @@ struct ShareClaimTests {
         #expect(play.place == 30...35)
     }
 
-    @Test func `records that failed often in halves, and on the last delivery alone`() {
+    @Test
+    func `repeatedly failing records are delivered in halves, then singly on the last attempt`() {
         let play = SharePlay(log: [8]) { $0.deliveriesMax = 5 }
         for delivery in 1...3 {
             #expect(play.fetch("a") == ["0-7×\(delivery)"])
@@ -120,7 +122,7 @@ struct ShareClaimTests {
         #expect(play.place == 2...8, "delivered for the last time")
     }
 
-    @Test func `nothing beside records that failed often`() {
+    @Test func `repeatedly failing records are not delivered together with other records`() {
         let play = SharePlay(log: [4, 8]) { $0.deliveriesMax = 4 }
         play.fetch("a", 4)
         play.say("a", 0, 3, .release)
@@ -131,7 +133,7 @@ struct ShareClaimTests {
         #expect(play.fetch("a") == ["3-3×3"])
     }
 
-    @Test func `records that failed often together, though they lie scattered`() {
+    @Test func `scattered failing records of one batch are redelivered in one fetch`() {
         let play = SharePlay(log: [16, 20])
         for _ in 1...3 {
             play.fetch("a", 16)
@@ -145,7 +147,8 @@ struct ShareClaimTests {
         #expect(play.fetch("a") == ["2-2×5"])
     }
 
-    @Test func `no more than can be stored, of however large a batch`() {
+    @Test
+    func `a fetch from a huge batch is capped at the number of records that can be persisted`() {
         let play = SharePlay(log: [100_000])
         #expect(play.fetch("a", batchSize: 100_000) == ["0-39999×1"])
         #expect(!play.hasRecords)
@@ -153,7 +156,7 @@ struct ShareClaimTests {
         #expect(play.fetch("a", batchSize: 100_000) == ["40000-79999×1"])
     }
 
-    @Test func `nothing of what nobody is to have, and the start that is stored passes it`() {
+    @Test func `the persisted start offset moves past markers and aborted records`() {
         let play = SharePlay(log: [5])
         play.fetch("a")
         play.say("a", 0, 4, .accept)

@@ -4,9 +4,9 @@ import Testing
 
 @testable import Shares
 
-@Suite("Records that a share group was given")
+@Suite("SharePartition")
 struct SharePartitionTests {
-    @Test func `are free when their time is over, and others have more of theirs`() {
+    @Test func `acquired records become available when their own lock expires`() {
         let play = SharePlay(log: [10, 20])
         play.fetch("a", 10)
         play.pass(.seconds(10))
@@ -20,7 +20,7 @@ struct SharePartitionTests {
         #expect(play.partition.nextDeadline == nil)
     }
 
-    @Test func `are free when their member is gone`() {
+    @Test func `acquired records become available when their member leaves`() {
         let play = SharePlay(log: [10, 20, 30])
         play.fetch("a", 10)
         play.fetch("b", 10)
@@ -30,7 +30,7 @@ struct SharePartitionTests {
         #expect(play.fetch("b") == ["0-9×2", "20-29×2"])
     }
 
-    @Test func `are given up after as many deliveries as may be`() {
+    @Test func `records are archived when they reach the delivery count limit`() {
         let play = SharePlay(log: [10, 20]) { $0.deliveriesMax = 2 }
         play.fetch("a", 10)
         play.say("a", 0, 9, .release)
@@ -42,7 +42,7 @@ struct SharePartitionTests {
         #expect(play.fetch("a") == ["10-19×1"])
     }
 
-    @Test func `are given out again by the next leader, if nothing was said of them`() {
+    @Test func `a new leader redelivers records that were never acknowledged`() {
         let play = SharePlay(log: [10, 20, 30, 40])
         play.fetch("a", 30)
         play.say("a", 10, 14, .accept)
@@ -52,7 +52,7 @@ struct SharePartitionTests {
         #expect(next.fetch("b", 100) == ["0-9×1", "15-19×2", "20-39×1"])
     }
 
-    @Test func `begin with the log if it has lost what was stored of`() {
+    @Test func `the share start offset advances with the log start offset`() {
         let play = SharePlay(log: [10, 20])
         play.fetch("a")
         play.say("a", 5, 9, .release)
@@ -65,7 +65,7 @@ struct SharePartitionTests {
         #expect(play.place == 50...50, "a log does not begin earlier")
     }
 
-    @Test func `are forgotten beyond the end of a log that was cut`() {
+    @Test func `persisted state beyond the end of a truncated log is ignored on load`() {
         let state = ShareState(
             stateEpoch: 2, startOffset: 5,
             batches: [
@@ -77,7 +77,7 @@ struct SharePartitionTests {
         #expect(SharePlay(log: [20], from: state).partition.stateEpoch == 2)
     }
 
-    @Test func `are not taken for those that come to stand in their place`() throws {
+    @Test func `truncating share state drops all batches beyond the log end`() throws {
         let state = ShareState(
             stateEpoch: 2, startOffset: 5,
             batches: [
@@ -100,7 +100,7 @@ struct SharePartitionTests {
             state.cut(at: 3) == ShareState(stateEpoch: 2, startOffset: 3, batches: []))
     }
 
-    @Test func `keep the count of their deliveries though a write fails`() {
+    @Test func `delivery counts are persisted by a later write after a write fails`() {
         let play = SharePlay(log: [10])
         play.stores = false
         play.fetch("a")
@@ -118,7 +118,9 @@ struct SharePartitionTests {
 
     @Test(
         arguments: [[(3, 6)], [(5, 8), (7, 9)], [(8, 8)], [(8, 9), (5, 6)]] as [[(Int64, Int64)]])
-    func `are not taken from a state that cannot be`(ranges: [(Int64, Int64)]) {
+    func `loading fails on empty, overlapping or out-of-range persisted batches`(
+        ranges: [(Int64, Int64)]
+    ) {
         let state = ShareState(
             stateEpoch: 0, startOffset: 5,
             batches: ranges.map {
@@ -129,7 +131,7 @@ struct SharePartitionTests {
         }
     }
 
-    @Test func `take no more runs than there are members, however they are acknowledged`() {
+    @Test func `acknowledging records one by one keeps them in at most two runs`() {
         let play = SharePlay(log: [1000])
         play.fetch("a")
         for offset in stride(from: Int64(999), through: 0, by: -1) {
@@ -139,7 +141,7 @@ struct SharePartitionTests {
         #expect(play.place == 1000...1000)
     }
 
-    @Test func `are written again as they were, if they were given out meanwhile`() {
+    @Test func `released records are persisted as available even if already acquired again`() {
         let play = SharePlay(log: [10])
         play.stores = false
         play.fetch("a")
@@ -154,10 +156,10 @@ struct SharePartitionTests {
             ])
     }
 
-    /// Members fetch, acknowledge, leave and are late, and leaders change: at last every record was accepted, and none
-    /// by two members as far as both were told so.
+    /// Members randomly fetch, acknowledge, leave and time out, and the leader changes. In the end every record is
+    /// accepted, and no record's acceptance was confirmed twice.
     @Test(arguments: 1...40)
-    func `are all accepted at last, whatever happens`(seed: UInt64) {
+    func `every record is accepted exactly once under random timeouts and failovers`(seed: UInt64) {
         var random = PRNG(seed: seed)
         var play = SharePlay(log: []) {
             $0.inFlightMax = 50; $0.deliveriesMax = 1000
@@ -174,7 +176,7 @@ struct SharePartitionTests {
             case 4, 5, 6, 7:
                 guard let records = held[member]?.popLast() else { continue }
                 let last = records.end.rawValue - 1
-                // What lies below the start is over and done, whatever is said of it.
+                // Records below the start offset are already finished, so acknowledging them has no effect.
                 let first = max(records.first, play.partition.startOffset).rawValue
                 guard play.say(member, records.first.rawValue, last, .accept) == "stored" else {
                     continue

@@ -4,22 +4,22 @@ import TestSupport
 
 @testable import Shares
 
-/// A share-partition over a log of batches, with a store that a write reaches at once, unless told otherwise, and a
-/// leader that takes over.
+/// A test fixture that drives a `SharePartition` with an in-memory log and state store. By default, writes complete
+/// immediately.
 final class SharePlay {
     var partition: SharePartition
-    /// The log: batches in order; void ones are markers and aborted.
+    /// The log's batches in offset order. Void batches are transaction markers or aborted records.
     var log: [LoggedBatch]
     var now = Instant.zero
-    /// What was written, in order.
+    /// All writes that were started, in order.
     private(set) var writes: [ShareWrite] = []
     private(set) var stored: ShareState
-    /// Whether writes end at once.
+    /// If true, writes start and succeed immediately.
     var stores = true
     private(set) var answers: [Ticket: Bool] = [:]
     private var tickets: UInt64 = 0
 
-    /// - Parameter log: where each batch ends; the first begins at 0.
+    /// - Parameter log: The end offset of each batch. The first batch starts at 0.
     convenience init(
         log ends: [Int64], from state: ShareState? = nil,
         _ change: (inout ShareSettings) -> Void = { _ in }
@@ -49,16 +49,16 @@ final class SharePlay {
         log.append(LoggedBatch(end..<end + count, isVoid: isVoid))
     }
 
-    /// The next leader, which knows what is stored.
+    /// Simulates a failover: returns a new leader that has loaded the persisted state.
     func successor() -> SharePlay {
         let next = SharePlay(log: log, from: stored, partition.settings)
         next.now = now
         return next
     }
 
-    // MARK: What happens
+    // MARK: Events
 
-    /// What a member is given, as `first-last×deliveries`.
+    /// Fetches for a member and returns the acquired ranges as `first-last×deliveries`.
     @discardableResult
     func fetch(
         _ member: Identifier, _ recordsMax: Int = 500, strict: Bool = false, batchSize: Int = 500
@@ -82,7 +82,7 @@ final class SharePlay {
         return claim.acquired
     }
 
-    /// What is said of records from one offset to another. Answers what the member hears: nil for nothing yet.
+    /// Acknowledges the offsets `first...last`. Returns the result as text, or nil while the write is pending.
     @discardableResult
     func say(
         _ member: Identifier, _ first: Int64, _ last: Int64, _ types: AcknowledgeType...
@@ -129,7 +129,7 @@ final class SharePlay {
         return true
     }
 
-    /// The write under way ends.
+    /// Completes the write in flight.
     func end(isStored: Bool = true) {
         if isStored, let write = writes.last { keep(write) }
         for ticket in partition.writeEnded(isStored: isStored, now: now) {
@@ -137,7 +137,7 @@ final class SharePlay {
         }
     }
 
-    /// What a share coordinator does: new batches take the place of old ones.
+    /// Applies a write as a share coordinator would: new batches replace old ones.
     private func keep(_ write: ShareWrite) {
         var runs: [Offset: StateBatch] = [:]
         for batch in stored.batches + write.batches {
@@ -153,7 +153,7 @@ final class SharePlay {
             batches: runs.sorted { $0.key < $1.key }.map(\.value))
     }
 
-    // MARK: What is seen
+    // MARK: Inspection
 
     /// Runs as `first-last:state×deliveries`.
     var runs: [String] {

@@ -4,13 +4,13 @@ import Testing
 
 @testable import Shares
 
-@Suite("A share session")
+@Suite("Share sessions")
 struct ShareSessionsTests {
     private let ann = ShareMember(group: "g", id: "ann")
     private let bob = ShareMember(group: "g", id: "bob")
     private let orders = (0..<4).map { PartitionKey(TopicID(UUID(high: 1, low: 2)), $0) }
 
-    @Test func `remembers its partitions, and has another first each time`() throws {
+    @Test func `a share session keeps its partitions and rotates them with each fetch`() throws {
         let sessions = Kept(countMax: 2)
         #expect(
             try sessions.all.begin(ann, with: [orders[0], orders[1], orders[0]], on: 7)
@@ -27,7 +27,7 @@ struct ShareSessionsTests {
         #expect(sessions.all.partitionCount == 2)
     }
 
-    @Test func `has each partition first in its turn, whatever is said between fetches`() throws {
+    @Test func `acknowledge-only requests do not advance a session's partition rotation`() throws {
         let sessions = Kept(countMax: 1)
         var firsts = [try sessions.all.begin(ann, with: Array(orders[0...1]), on: 7).first]
         for epoch in 1...6 as ClosedRange<Int32> {
@@ -38,7 +38,7 @@ struct ShareSessionsTests {
         #expect(firsts == [orders[0], orders[1], orders[0], orders[1]])
     }
 
-    @Test func `keeps partitions that may be new, but not any number of them`() throws {
+    @Test func `a share session keeps only a limited number of unknown partitions`() throws {
         let sessions = Kept(countMax: 2)
         let many = (0..<1500).map { PartitionKey(TopicID(UUID(high: 3, low: 4)), $0) }
         let orders = Set(self.orders)
@@ -48,11 +48,11 @@ struct ShareSessionsTests {
         #expect(first == Array(many.prefix(1000)) + self.orders)
         let next = try sessions.all.advance(ann, 1, adding: [many[1200]]) { orders.contains($0) }
         #expect(next.count == 1004)
-        // By now they are known.
+        // The partitions are known to the broker now, so the limit no longer applies.
         #expect(try sessions.all.advance(ann, 2, adding: [many[1200]]).count == 1005)
     }
 
-    @Test func `refuses what comes twice or out of order`() throws {
+    @Test func `a request with an unknown session or a wrong session epoch is rejected`() throws {
         let sessions = Kept(countMax: 2)
         #expect(throws: ShareSessionRefusal.unknown) { try sessions.all.advance(ann, 1) }
         _ = try sessions.all.begin(ann, with: orders, on: 7)
@@ -61,7 +61,10 @@ struct ShareSessionsTests {
         #expect(throws: ShareSessionRefusal.wrongEpoch) { try sessions.all.advance(ann, 3) }
     }
 
-    @Test func `is refused when there are as many as may be, but not to who has one`() throws {
+    @Test
+    func `at the session limit, a new session is rejected unless it replaces the member's own`()
+        throws
+    {
         let sessions = Kept(countMax: 1)
         _ = try sessions.all.begin(ann, with: orders, on: 7)
         #expect(throws: ShareSessionRefusal.tooMany) {
@@ -73,7 +76,9 @@ struct ShareSessionsTests {
         _ = try sessions.all.begin(bob, with: orders, on: 8)
     }
 
-    @Test func `ends with its connection, but not with one that it had before`() throws {
+    @Test func `a share session ends when its current connection closes, not an earlier one`()
+        throws
+    {
         let sessions = Kept(countMax: 3)
         _ = try sessions.all.begin(ann, with: orders, on: 7)
         _ = try sessions.all.begin(ann, with: orders, on: 8)

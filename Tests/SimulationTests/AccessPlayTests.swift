@@ -9,13 +9,13 @@ import WireMessages
 
 @testable import Broker
 
-/// Nodes with access rules are killed and start again, while somebody asks their controllers all the time for what a
-/// rule denies.
-@Suite("An access rule")
+/// Tests ACL enforcement in a simulated cluster, including controllers that restart while a client keeps sending them
+/// unauthorized requests.
+@Suite("ACLs in a simulated cluster")
 struct AccessPlayTests {
-    /// A client that speaks to one listener, without asking twice.
+    /// A client that sends requests to one listener and never retries.
     private final class Caller: @unchecked Sendable {
-        // SAFETY: a simulated world lives on one thread.
+        // SAFETY: The whole simulation runs on a single thread.
         private let host: SimulatedClientHost
         private let connection: PeerConnection
 
@@ -38,7 +38,7 @@ struct AccessPlayTests {
         }
 
         private struct Told<Response>: @unchecked Sendable {
-            // SAFETY: a simulated world lives on one thread.
+            // SAFETY: The whole simulation runs on a single thread.
             let body: (Response) -> Void
         }
     }
@@ -48,7 +48,7 @@ struct AccessPlayTests {
         "allow.everyone.if.no.acl.found=true", "super.users=User:root",
     ]
 
-    /// Makes a topic that nobody may delete; answers with its id.
+    /// Creates a topic with an ACL that denies its deletion to all principals, and returns the topic id.
     private func makeTopic(_ name: Identifier, in cluster: SimulatedCluster) throws -> UUID {
         var topic = CreateTopicsRequest.CreatableTopic()
         topic.name = name
@@ -66,7 +66,7 @@ struct AccessPlayTests {
         return try #require(made)
     }
 
-    /// Adds a rule of a topic.
+    /// Creates an ACL for a topic.
     private func add(
         _ permission: AccessPermission, _ operation: AccessOperation, for principal: Identifier,
         of topic: Identifier, in cluster: SimulatedCluster
@@ -102,7 +102,9 @@ struct AccessPlayTests {
     }
 
     @Test(arguments: 1...2, [ClusterPlan.combined(3), .separate(controllers: 1, brokers: 3)])
-    func `binds from the first moment of a controller`(seed: UInt64, plan: ClusterPlan) throws {
+    func `a restarted controller enforces ACLs from its first request`(
+        seed: UInt64, plan: ClusterPlan
+    ) throws {
         var plan = plan
         plan.settings = Self.settings
         let cluster = SimulatedCluster(seed: 700 + seed, plan)
@@ -132,9 +134,10 @@ struct AccessPlayTests {
         cluster.expectNoViolation()
     }
 
-    /// Nodes have the rights of nodes, and none of the topic's rules names them.
+    /// The topic's ACL does not name the brokers, so the repair must succeed with their inter-broker permissions.
     @Test(arguments: [false, true])
-    func `keeps no node from filling a hole`(leads: Bool) throws {
+    func `a topic ACL does not prevent a broker from repairing a corrupt batch`(leads: Bool) throws
+    {
         var plan = ClusterPlan.combined(3)
         plan.settings =
             Self.settings + [

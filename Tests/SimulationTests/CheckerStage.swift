@@ -8,7 +8,7 @@ import Records
 import Simulation
 import TestSupport
 
-/// A checker with three nodes, whose disks and beliefs the test makes up.
+/// A test fixture with a checker and three fake nodes. The test supplies their disk contents and reported states.
 final class CheckerStage {
     let time = VirtualTime(seed: 1)
     let checker: Checker
@@ -37,7 +37,7 @@ final class CheckerStage {
 
     var broken: [Rule] { checker.violations.map(\.rule) }
 
-    /// A node gets an empty disk under another directory id.
+    /// Replaces a node's disk with an empty one that has a new directory id.
     func exchangeDisk(of node: Int) {
         let former = disks[node - 1].wipe()
         checker.diskExchanged(
@@ -59,9 +59,9 @@ final class CheckerStage {
         return "/data/\(name)/\(String(repeating: "0", count: 20 - digits.count))\(digits).log"
     }
 
-    /// Appends a batch of one record with that offset and epoch to the log of a node, in the segment with that base.
+    /// Appends a one-record batch with the given offset and epoch to a node's segment with base offset `base`.
     ///
-    /// - Parameter suffix: of the file's name, behind that of the segment.
+    /// - Parameter suffix: Text appended to the segment's file name, such as `.swap`.
     func write(
         _ node: Int, _ offset: Int64, epoch: Int32 = 0, value: String = "v",
         key: String? = nil, to name: String = "orders-0", base: Int64 = 0, as suffix: String = "",
@@ -71,7 +71,7 @@ final class CheckerStage {
         options.baseOffset = Offset(offset)
         options.partitionLeaderEpoch = LeaderEpoch(epoch)
         var builder = RecordBatchBuilder(options)
-        // What is committed of the metadata is replayed.
+        // The checker replays committed metadata, so metadata batches need a valid record.
         let isMetadata = name != "orders-0" && value == "v"
         let content =
             isMetadata ? try MetadataRecord.noOp(NoOpRecord()).framed() : SharedBytes(utf8: value)
@@ -87,7 +87,7 @@ final class CheckerStage {
         if synced { try file.sync() }
     }
 
-    /// What a recovery of the node need not check of the partition.
+    /// Writes a node's recovery point checkpoint for the test partition.
     func writeRecoveryPoint(_ node: Int, _ offset: Int64) throws {
         let system = systems[node - 1]
         let file = try system.open("/data/recovery-point-offset-checkpoint", .replace)
@@ -96,7 +96,7 @@ final class CheckerStage {
         try system.syncDirectory("/data")
     }
 
-    /// Replaces `quorum-state` of a node as it is done, but for the sync if that is left out.
+    /// Atomically replaces a node's `quorum-state` file. If `synced` is false, the file's fsync is skipped.
     func writeElection(_ node: Int, term: Int32, voted: Int32 = -1, synced: Bool = true) throws {
         let directory = "/data/__cluster_metadata-0"
         let text =
@@ -110,7 +110,7 @@ final class CheckerStage {
         seeQuorum(Int32(node), leads: false, term: term, highWatermark: nil)
     }
 
-    /// The controller commits a state of the partition, and every node shows it.
+    /// Shows the checker a metadata image in which the controller has committed the given partition state.
     func commit(
         isr: [Int32], elr: [Int32] = [], adding: [Int32] = [], leader: Int32? = 1, epoch: Int32 = 0,
         partitionEpoch: Int32 = 0, at offset: Int64 = 1

@@ -6,11 +6,11 @@ import Testing
 
 @testable import Simulation
 
-@Suite("A coordinator of groups")
+@Suite("Group coordinator failover")
 struct CoordinatorPlayTests {
-    /// A client that commits and looks up one offset of a group, without being a member.
+    /// A client that commits and fetches one offset of a group without joining it.
     private final class Caller: @unchecked Sendable {
-        // SAFETY: a simulated world lives on one thread.
+        // SAFETY: The whole simulation runs on a single thread.
         private let host: SimulatedClientHost
         private let place: TopicPartition
         private var driver: ClientDriver?
@@ -52,7 +52,9 @@ struct CoordinatorPlayTests {
     }
 
     @Test(arguments: 1...3)
-    func `serves what it has read once that is committed, not before`(seed: UInt64) throws {
+    func `a new group coordinator serves loaded offsets only after they are fully replicated`(
+        seed: UInt64
+    ) throws {
         var plan = ClusterPlan.separate(controllers: 3, brokers: 3)
         plan.settings = ["offsets.topic.num.partitions=1"]
         let stage = Stage(240 + seed, plan)
@@ -64,7 +66,7 @@ struct CoordinatorPlayTests {
         let state = try #require(stage.state(of: offsets))
         let former = try #require(state.leader)
         let others = state.replicas.filter { $0 != former }
-        // It holds back what the two others have: it is in sync, and says nothing.
+        // The paused replica stays in the ISR, so it keeps the other two from advancing the high watermark.
         let silent = cluster[Int(others[1].rawValue)]
         silent.pause()
         writer.commit(9)
@@ -78,7 +80,7 @@ struct CoordinatorPlayTests {
         #expect(hasMoved)
         let reader = Caller(cluster.makeClient(), stage.place)
         reader.lookUp()
-        // The new leader has the second commit in its log, and cannot know that it will stay.
+        // The new leader's log has the second offset commit, but that record could still be lost.
         cluster.time.pass(.seconds(4))
         #expect(reader.found.isEmpty)
         silent.resume()
@@ -89,7 +91,9 @@ struct CoordinatorPlayTests {
     }
 
     @Test(arguments: 1...4)
-    func `that was replaced while it was frozen tells no offset of before`(seed: UInt64) throws {
+    func `a group coordinator that was replaced while paused does not return a stale offset`(
+        seed: UInt64
+    ) throws {
         var plan = ClusterPlan.separate(controllers: 3, brokers: 3)
         plan.settings = ["offsets.topic.num.partitions=1"]
         let stage = Stage(250 + seed, plan)
@@ -112,7 +116,7 @@ struct CoordinatorPlayTests {
         #expect(cluster.time.pass(atMost: .seconds(10)) { writer.committed == [9] })
         reader.lookUp()
         cluster.time.pass(.milliseconds(50))
-        // The request waits for a lease, and there is one when this broker leads no more.
+        // The request waits for a lease. By the time the broker has one, it is no longer the coordinator.
         frozen.resume()
         #expect(cluster.time.pass(atMost: .seconds(20)) { reader.found.count == 2 })
         #expect(reader.found == [5, 9])

@@ -4,7 +4,7 @@ import Model
 import Simulation
 import Testing
 
-@Suite("A node whose disk is damaged")
+@Suite("Disk corruption")
 struct DamagePlayTests {
     private func segment(of place: TopicPartition) -> String {
         "/data/\(place.topic)-\(place.partition)/00000000000000000000.log"
@@ -12,7 +12,8 @@ struct DamagePlayTests {
 
     private let metadataSegment = "/data/__cluster_metadata-0/00000000000000000000.log"
 
-    /// Whether a file comes to be the same on two nodes' disks, as far as both know it to be committed.
+    /// Advances time until a file has the same content on both nodes, up to the shorter length. Returns false on
+    /// timeout.
     private func becomesEqual(
         _ path: String, on node: SimulatedNode, and other: SimulatedNode, in stage: Stage
     ) -> Bool {
@@ -20,18 +21,21 @@ struct DamagePlayTests {
             guard let one = node.disk.bytes(of: path), let two = other.disk.bytes(of: path) else {
                 return false
             }
-            // What is preallocated or still on its way is no part of the comparison.
+            // Compare only the common prefix, to exclude preallocated space and data that is not yet replicated.
             let common = min(one.count, two.count)
             return common > 0 && one[0..<common] == two[0..<common]
         }
     }
 
-    @Test func `cuts a torn last write and gets it back from its leader`() throws {
+    @Test
+    func `a follower truncates a torn write after a power loss and refetches it from the leader`()
+        throws
+    {
         var tornCount = 0
         for seed in 1...4 as ClosedRange<UInt64> {
             let stage = Stage(400 + seed)
             let node = try stage.bystander()
-            // Its last appends are on no disk when the power goes, but for what chance leaves of them.
+            // Stall fsync, so that a random part of the last appends is lost when the power fails.
             node.disk.stall(for: .seconds(1))
             stage.cluster.time.pass(.milliseconds(200))
             node.losePower()
@@ -47,9 +51,11 @@ struct DamagePlayTests {
         #expect(tornCount > 0)
     }
 
-    /// Bytes of the first batch: its length, its checksum, its number of records, its first record.
+    /// The arguments are positions in the first batch: its length, CRC, record count and first record.
     @Test(arguments: [11, 17, 60, 70])
-    func `finds a bit that flipped in a follower's segment, and gets the record again`(byte: Int)
+    func `a follower detects a flipped bit in its segment at startup and refetches the data`(
+        byte: Int
+    )
         throws
     {
         let stage = Stage(420 + UInt64(byte))
@@ -64,15 +70,16 @@ struct DamagePlayTests {
         node.start()
         #expect(stage.cluster.allServe(within: .seconds(10)))
         #expect(becomesEqual(path, on: node, and: leader, in: stage))
-        // What it says from now on is what was written.
+        // Kill the leader, so that the repaired replica may have to serve the data.
         leader.kill()
         #expect(stage.acknowledgesMore(within: .seconds(10)))
         stage.finish()
     }
 
-    /// In a closed segment of the leader's, which goes on leading nothing that it cannot read.
+    /// The bit flips in one of the leader's closed segments. A broker must not keep leading a partition that it cannot
+    /// read.
     @Test(arguments: [1, 2, 3])
-    func `gives up its leadership for a hole, and fills it`(seed: UInt64) throws {
+    func `a leader with a corrupt segment resigns and repairs the segment`(seed: UInt64) throws {
         var plan = ClusterPlan.combined(3)
         plan.settings = [
             "log.roll.ms=500", "log.flush.offset.checkpoint.interval.ms=500",
@@ -81,7 +88,7 @@ struct DamagePlayTests {
         let stage = Stage(490 + seed, plan)
         let leader = try stage.leader()
         let path = segment(of: stage.place)
-        // The first segment is closed, and known to be on the disk.
+        // Wait until the first segment is closed and below the recovery point.
         stage.cluster.time.pass(.seconds(4))
         let whole = try #require(leader.disk.bytes(of: path))
         stage.cluster.checker.excuse(leader.id)
@@ -99,15 +106,15 @@ struct DamagePlayTests {
         stage.finish()
     }
 
-    /// Of a closed segment, while its node runs and serves it.
+    /// The bit flips while the node is running and serving the partition.
     @Test(arguments: [false, true])
-    func `repairs a bit that flipped in a closed segment, whether it leads or not`(leads: Bool)
+    func `a running leader or follower repairs a flipped bit in a closed segment`(leads: Bool)
         throws
     {
         var plan = ClusterPlan.combined(3)
         plan.settings = [
             "log.scrub.interval.ms=1000",
-            // What is repaired lies below the recovery point.
+            // Checkpoint often, because the corrupt batch must be below the recovery point.
             "log.flush.offset.checkpoint.interval.ms=1000",
         ]
         let stage = Stage(leads ? 471 : 470, plan, segmentBytes: 2_048)
@@ -126,10 +133,12 @@ struct DamagePlayTests {
         stage.finish()
     }
 
-    /// What hides where a batch ends leaves those behind it without the rest: nobody in sync has what is lost, and
-    /// nobody can come to be in sync.
+    /// The corruption hides the batch's last offset, so the lagging followers cannot fetch past it and rejoin the ISR.
+    /// No other ISR member has the data, so the leader must repair it from an out-of-sync replica.
     @Test(arguments: [1, 2, 3])
-    func `is filled by those who fell behind, if it leads alone`(seed: UInt64) throws {
+    func `a leader that is the only ISR member repairs corruption from out-of-sync replicas`(
+        seed: UInt64
+    ) throws {
         var plan = ClusterPlan.separate(controllers: 3, brokers: 3)
         plan.settings = [
             "log.scrub.interval.ms=1000", "log.flush.offset.checkpoint.interval.ms=1000",
@@ -141,7 +150,7 @@ struct DamagePlayTests {
         let others = stage.cluster.nodes.filter { $0.role.isBroker && $0 !== leader }
         _ = stage.sealedBatches(of: leader, atLeast: 4)
         for other in others { other.kill() }
-        // It goes on alone, and the segment in which the others end is closed.
+        // The leader continues alone and closes the segment in which the followers' logs end.
         time.pass(.seconds(4))
         #expect(stage.state(of: stage.place)?.isr == [leader.id])
         let batch = try #require(checker.repairable(stage.place, on: leader.id).last)
@@ -150,7 +159,7 @@ struct DamagePlayTests {
             leader.disk.flipBit(
                 3, ofByte: batch.bytes.lowerBound + lastOffsetDelta, in: batch.path))
         checker.noteDamage(of: stage.place, on: leader.id)
-        // It is found, and nobody can help.
+        // The scrubber finds the corruption while no other replica is available.
         time.pass(.seconds(4))
         for other in others { other.start() }
         try #require(stage.isWhole(within: .seconds(40)))
@@ -159,8 +168,12 @@ struct DamagePlayTests {
         stage.finish()
     }
 
-    /// Seed 4215: nothing is committed before somebody is in sync, and nobody comes to be before the hole is filled.
-    @Test func `is filled above the high watermark of a leader that has forgotten that`() throws {
+    /// Regression test for seed 4215. The high watermark cannot advance until a follower joins the ISR, and no follower
+    /// can join until the corruption is repaired.
+    @Test
+    func `a leader that lost its high watermark checkpoint repairs corruption above the watermark`()
+        throws
+    {
         var plan = ClusterPlan.separate(controllers: 3, brokers: 3)
         plan.settings = [
             "replica.high.watermark.checkpoint.interval.ms=600000",
@@ -192,8 +205,8 @@ struct DamagePlayTests {
         stage.finish()
     }
 
-    /// The next round of the scrubber is far.
-    @Test func `is filled as soon as somebody is back who has it`() throws {
+    /// The scrub interval is long, so the repair cannot rely on the next scrubber pass.
+    @Test func `a failed repair is retried as soon as a replica with the data comes back`() throws {
         var plan = ClusterPlan.separate(controllers: 3, brokers: 3)
         plan.settings = [
             "log.scrub.interval.ms=20000", "log.flush.offset.checkpoint.interval.ms=1000",
@@ -215,9 +228,9 @@ struct DamagePlayTests {
         stage.finish()
     }
 
-    /// Of the two that may lead, one was left alone when the other had died; its disk has lost what it had synced.
+    /// Two replicas are eligible to lead: an ELR member and the last leader. The ELR member's disk loses fsynced data.
     @Test(arguments: [0, 700])
-    func `is not made leader for what it once had`(size: Int) throws {
+    func `an ELR member that lost fsynced data is not elected leader`(size: Int) throws {
         var plan = ClusterPlan.separate(controllers: 3, brokers: 3)
         plan.settings = ["log.flush.offset.checkpoint.interval.ms=1000"]
         let stage = Stage(480 + UInt64(size), plan)
@@ -231,11 +244,11 @@ struct DamagePlayTests {
         stage.finish()
     }
 
-    /// Either file tells that there was a log.
+    /// Either checkpoint file is enough to show that the log existed.
     @Test(arguments: [
         "log.flush.offset.checkpoint.interval.ms", "replica.high.watermark.checkpoint.interval.ms",
     ])
-    func `is not made leader with an empty log for one that is gone`(checkpoint: String) throws {
+    func `an ELR member whose log was deleted is not elected leader`(checkpoint: String) throws {
         var plan = ClusterPlan.separate(controllers: 3, brokers: 3)
         plan.settings = ["\(checkpoint)=1000"]
         let stage = Stage(485, plan)
@@ -248,7 +261,9 @@ struct DamagePlayTests {
     }
 
     @Test(arguments: [70, 400, 900])
-    func `repairs a bit that flipped in its metadata log, or does not start`(byte: Int) throws {
+    func `a node with a flipped bit in its metadata log repairs it or refuses to start`(byte: Int)
+        throws
+    {
         let stage = Stage(430 + UInt64(byte))
         let node = try #require(stage.cluster.nodes.first { !$0.isController })
         let controller = try #require(stage.cluster.controller)
@@ -264,7 +279,7 @@ struct DamagePlayTests {
             return
         }
         #expect(becomesEqual(metadataSegment, on: node, and: controller, in: stage))
-        // It may have held what only one other has, and votes when it has that again.
+        // The lost records may exist on only one other voter, so the node votes again only after it has caught up.
         let hasAll = stage.cluster.time.pass(atMost: .seconds(5)) {
             !node.disk.paths.contains("/data/.martlet_forgotten")
         }
@@ -276,9 +291,10 @@ struct DamagePlayTests {
         stage.finish()
     }
 
-    /// Nobody else has what follows. What the message advises for those who have no copy either works.
+    /// No other node has the records after the corruption. The test also verifies the truncation that the error message
+    /// recommends when there is no backup.
     @Test(arguments: [false, true])
-    func `does not start as the only controller with a hole in its metadata log`(
+    func `a single controller refuses to start with a corrupt metadata log`(
         keepsVotersInLog: Bool
     ) throws {
         var plan = ClusterPlan.combined(1)
@@ -308,7 +324,7 @@ struct DamagePlayTests {
     }
 
     @Test
-    func `does not start from a damaged snapshot of the metadata, and does from an empty disk`()
+    func `a node refuses to start from a corrupt metadata snapshot but rejoins with an empty disk`()
         throws
     {
         var plan = ClusterPlan.combined(3)
@@ -329,7 +345,7 @@ struct DamagePlayTests {
         #expect(hasFailed)
         #expect(node.failure?.contains("\(path) is damaged") == true)
         #expect(stage.acknowledgesMore(within: .seconds(5)))
-        // What the message advises.
+        // Apply the remedy that the error message recommends.
         node.replaceDisk()
         node.start()
         #expect(stage.isWhole(within: .seconds(20)))
@@ -343,9 +359,9 @@ struct DamagePlayTests {
         }
     }
 
-    /// All nodes at once, so that nobody else could help.
+    /// The indexes are truncated on all nodes at once, so no node can rely on another replica.
     @Test(arguments: [0, 3, 8])
-    func `makes index files anew that were cut short`(size: Int) throws {
+    func `brokers rebuild truncated index files at startup`(size: Int) throws {
         let stage = Stage(450 + UInt64(size))
         for node in stage.cluster.nodes { node.kill() }
         for node in stage.cluster.nodes {
@@ -356,7 +372,7 @@ struct DamagePlayTests {
         stage.finish()
     }
 
-    @Test func `makes index files anew that are gone`() throws {
+    @Test func `brokers rebuild missing index files at startup`() throws {
         let stage = Stage(460)
         for node in stage.cluster.nodes { node.kill() }
         for node in stage.cluster.nodes {

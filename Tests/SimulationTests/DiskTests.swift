@@ -4,7 +4,7 @@ import Ports
 import Simulation
 import Testing
 
-@Suite("A simulated disk")
+@Suite("SimulatedDisk")
 struct DiskTests {
     private let time = VirtualTime(seed: 1)
     private let disk: SimulatedDisk
@@ -25,14 +25,16 @@ struct DiskTests {
         return file
     }
 
-    @Test func `keeps what was synced when the power fails`() throws {
+    @Test func `fsynced data survives a power loss`() throws {
         try write("kept").sync()
         disk.losePower()
         #expect(disk.bytes(of: path)?.utf8 == "kept")
     }
 
-    /// Hundreds of writes, so that what was written is joined several times.
-    @Test func `reads what was written last, wherever it was cut`() throws {
+    /// The test makes hundreds of writes, so that the file's extents are merged several times.
+    @Test func `a simulated file returns the latest data after random writes and truncations`()
+        throws
+    {
         var random = PRNG(seed: 3)
         let file = try write("")
         var expected: [UInt8] = []
@@ -56,7 +58,7 @@ struct DiskTests {
         }
     }
 
-    @Test func `that lies keeps nothing for certain, though the sync succeeds`() throws {
+    @Test func `a disk that ignores fsync reports success but makes nothing durable`() throws {
         let file = try write("told")
         disk.liesAboutSyncs = true
         try file.sync()
@@ -64,7 +66,7 @@ struct DiskTests {
         #expect(disk.durableBytes(of: path) == .empty)
     }
 
-    @Test func `makes durable what it lied about with the next honest sync`() throws {
+    @Test func `the next real fsync persists data that an ignored fsync did not`() throws {
         let file = try write("told")
         disk.liesAboutSyncs = true
         try file.sync()
@@ -73,7 +75,8 @@ struct DiskTests {
         #expect(disk.durableBytes(of: path)?.utf8 == "told")
     }
 
-    @Test func `forgets a bit at rest, for programs and for good`() throws {
+    @Test func `flipping a bit changes both the visible and the durable content of a file`() throws
+    {
         let file = try write("a")
         #expect(!disk.flipBit(1, ofByte: 0, in: path))
         try file.sync()
@@ -83,14 +86,16 @@ struct DiskTests {
         #expect(!disk.flipBit(1, ofByte: 7, in: path))
     }
 
-    @Test func `is empty once it was exchanged`() throws {
+    @Test func `a wiped disk has no files or directories`() throws {
         try write("gone").sync()
         disk.wipe()
         #expect(disk.paths.isEmpty)
         #expect(!files.exists("/data"))
     }
 
-    @Test func `can refuse to replace some small files, and take all else`() throws {
+    @Test func `a replacement fault fails writes only to temporary files with the matching suffix`()
+        throws
+    {
         disk.replacementFault = ReplacementFault(.write, of: "-checkpoint")
         let refused = try files.open("/data/a-checkpoint.tmp", .replace)
         #expect(throws: FileError.self) { try refused.write([SharedBytes(utf8: "a")], at: 0) }
@@ -101,7 +106,7 @@ struct DiskTests {
         try refused.write([SharedBytes(utf8: "a")], at: 0)
     }
 
-    @Test func `can have a thread that hangs while another goes on`() {
+    @Test func `a hung flusher thread does not block other flusher threads`() {
         disk.hang(thread: 1, for: .seconds(2))
         for name in ["/late", "/soon"] {
             files.makeFlusher(for: "/data").perform { [files] in
@@ -118,14 +123,14 @@ struct DiskTests {
         #expect(files.exists("/late"))
     }
 
-    @Test func `syncs a file by its name`() throws {
+    @Test func `syncing a file by path makes it durable and fails if the file is missing`() throws {
         _ = try write("kept")
         try files.sync(.file(path))
         #expect(disk.durableBytes(of: path)?.utf8 == "kept")
         #expect(throws: FileError.self) { try files.sync(.file("/data/other")) }
     }
 
-    @Test func `loses a tail or a file behind the back of its users`() throws {
+    @Test func `fault injection durably truncates and removes files`() throws {
         try write("abcdef").sync()
         disk.resize(path, to: 2)
         #expect(disk.durableBytes(of: path)?.utf8 == "ab")

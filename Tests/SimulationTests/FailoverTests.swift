@@ -2,9 +2,9 @@ import Model
 import Simulation
 import Testing
 
-@Suite("A simulated cluster under load")
+@Suite("Failover under load")
 struct FailoverTests {
-    /// Three nodes that serve, and producers that write to them.
+    /// Starts a three-node cluster with two producers and runs it for one second.
     private func begin(
         _ seed: UInt64, settings: [String] = []
     ) -> (SimulatedCluster, Workload) {
@@ -32,7 +32,7 @@ struct FailoverTests {
     }
 
     @Test(arguments: 1...3)
-    func `loses a node, which leads partitions, and goes on within a second`(node: Int) {
+    func `produce requests resume within a second after a partition leader is killed`(node: Int) {
         let (cluster, workload) = begin(UInt64(100 + node))
         let before = workload.history.acknowledgedCount
         cluster[node].kill()
@@ -42,7 +42,7 @@ struct FailoverTests {
         end(cluster, workload)
     }
 
-    @Test func `loses its controller twice and has another within a second`() {
+    @Test func `a new controller is elected within a second each time the active one is killed`() {
         let (cluster, workload) = begin(110)
         for _ in 0..<2 {
             let old = cluster.controller
@@ -54,13 +54,13 @@ struct FailoverTests {
             old?.start()
             #expect(cluster.allServe(within: .seconds(5)))
         }
-        // What the dead one led does not wait for the patience a new controller has with everybody.
+        // The dead controller's partitions must fail over without waiting for the new controller's grace period.
         #expect(workload.history.longestGap < .milliseconds(650))
         end(cluster, workload)
     }
 
     @Test(arguments: 1...5)
-    func `loses all power at once and nothing that was acknowledged`(seed: UInt64) {
+    func `no acknowledged record is lost when all nodes lose power at once`(seed: UInt64) {
         let (cluster, workload) = begin(120 + seed)
         let before = workload.history.acknowledgedCount
         for node in cluster.nodes { node.losePower() }
@@ -73,16 +73,16 @@ struct FailoverTests {
     }
 
     @Test(arguments: 1...5)
-    func `loses power in the middle of a write of each node`(seed: UInt64) {
+    func `no acknowledged record is lost when each node loses power during a write`(seed: UInt64) {
         let (cluster, workload) = begin(130 + seed)
         for node in cluster.nodes { node.losePower(afterOperations: cluster.draw(0...30)) }
         cluster.time.pass(.seconds(1))
-        // One that had nobody left to write for loses it now.
+        // A node may have stopped writing before its scheduled power loss, so cut its power now.
         for node in cluster.nodes { node.losePower() }
         end(cluster, workload)
     }
 
-    @Test func `goes on, slowly, with hardly any memory for requests`() {
+    @Test func `brokers keep acknowledging records with a very small request memory pool`() {
         let cluster = SimulatedCluster(
             seed: 160,
             settings: [
@@ -98,7 +98,9 @@ struct FailoverTests {
         end(cluster, workload)
     }
 
-    @Test func `goes on without a follower whose disk hangs, and takes it back`() {
+    @Test
+    func `writes continue while a follower's disk hangs, and the follower rejoins after a restart`()
+    {
         let (cluster, workload) = begin(140)
         let before = workload.history.acknowledgedCount
         cluster[3].disk.stall(for: .seconds(20))
@@ -108,7 +110,8 @@ struct FailoverTests {
     }
 
     @Test(arguments: ["log.flush.interval.messages=1", "log.flush.interval.ms=500"])
-    func `syncs what was acknowledged from memory as its policy says`(policy: String) {
+    func `the flush policy persists records that were acknowledged before an fsync`(policy: String)
+    {
         let (cluster, workload) = begin(155, settings: ["log.flush.before.ack=false", policy])
         #expect(workload.stop())
         cluster.time.pass(.seconds(2))
@@ -117,13 +120,14 @@ struct FailoverTests {
     }
 
     @Test(arguments: 1...3)
-    func `writes again by itself when a full disk has room`(node: Int) {
+    func `a broker resumes writing without a restart when its full disk has space again`(node: Int)
+    {
         let (cluster, workload) = begin(UInt64(160 + node))
         cluster[node].disk.isFull = true
         cluster.time.pass(.seconds(10))
         let events = cluster.time.eventCount
         cluster.time.pass(.seconds(20))
-        // Who has no room asks for what it cannot keep ever more rarely.
+        // A broker with a full disk backs off instead of refetching data that it cannot store.
         #expect(cluster.time.eventCount - events < 60_000)
         #expect(cluster[node].isRunning)
         cluster[node].disk.isFull = false
@@ -134,7 +138,8 @@ struct FailoverTests {
         end(cluster, workload)
     }
 
-    @Test func `answers nothing it has not written while all disks are full, and goes on after`() {
+    @Test
+    func `no acknowledged record is lost while all disks are full, and writes resume afterwards`() {
         let (cluster, workload) = begin(170)
         for node in cluster.nodes { node.disk.isFull = true }
         cluster.time.pass(.seconds(20))
@@ -145,7 +150,7 @@ struct FailoverTests {
         end(cluster, workload)
     }
 
-    @Test func `has no second controller where one node is cut off`() {
+    @Test func `isolating the active controller elects a new one without a split brain`() {
         let (cluster, workload) = begin(150)
         let old = cluster.controller
         for node in cluster.nodes where node !== old {

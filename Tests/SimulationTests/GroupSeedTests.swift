@@ -4,10 +4,10 @@ import Testing
 
 @testable import Simulation
 
-@Suite("Seeds of groups")
+@Suite("Consumer group seeds")
 struct GroupSeedTests {
     @Test(arguments: GroupRun.Kind.allCases)
-    func `break no rule, whatever their members are`(kind: GroupRun.Kind) {
+    func `a group run violates no invariant with any rebalance protocol`(kind: GroupRun.Kind) {
         let run = GroupRun(seed: 1, kind)
         run.play()
         run.cluster.expectNoViolation()
@@ -15,14 +15,14 @@ struct GroupSeedTests {
         #expect(run.book.assignmentCount > 6)
     }
 
-    @Test(arguments: 2..<6) func `break no rule with threads of an application`(seed: UInt64) {
+    @Test(arguments: 2..<6) func `a streams group run violates no invariant`(seed: UInt64) {
         let run = GroupRun(seed: seed, .streams)
         run.play()
         run.cluster.expectNoViolation()
         #expect(run.book.assignmentCount > 12)
     }
 
-    @Test func `have one history each`() {
+    @Test func `a group run produces the same trace for the same seed`() {
         let first = GroupRun(seed: 3)
         first.play()
         let again = GroupRun(seed: 3, records: false)
@@ -30,7 +30,8 @@ struct GroupSeedTests {
         #expect(first.cluster.time.trace == again.cluster.time.trace)
     }
 
-    @Test func `notice two owners, a commit that went back, and records that were passed over`() {
+    @Test
+    func `the group checker detects duplicate owners, lost offset commits and skipped records`() {
         let cluster = SimulatedCluster(seed: 1)
         var broken: [Rule] = []
         let book = GroupBook(cluster.timeline) { rule, _ in broken.append(rule) }

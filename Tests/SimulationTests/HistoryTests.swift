@@ -3,7 +3,7 @@ import Simulation
 import TestSupport
 import Testing
 
-@Suite("A history of clients is refused")
+@Suite("Client history checker")
 struct HistoryRuleTests {
     private final class Found { var rules: [Rule] = [] }
     private let found = Found()
@@ -29,21 +29,21 @@ struct HistoryRuleTests {
         history.judge([place: texts.map { (Offset($0.0), $0.1) }])
     }
 
-    @Test func `not if all is there, once and in order`() {
+    @Test func `the history check passes when all records are present once and in order`() {
         acknowledge(0, at: 0)
         history.noteRead("0/0/0", at: 0, of: place)
         judge([(0, "0/0/0"), (1, "0/0/1")])
         #expect(found.rules.isEmpty)
     }
 
-    @Test func `for a record that was acknowledged and is gone`() {
+    @Test func `the history check reports an acknowledged record that is missing`() {
         acknowledge(0, at: 0)
         judge([(1, "0/0/1")])
         #expect(found.rules == [.acknowledgedIsKept])
     }
 
     @Test
-    func `not for what a topic has given up at its beginning, but for what is gone behind it`() {
+    func `the history check allows retention at the log start but reports later missing records`() {
         let found = found
         let history = History(losesOld: true) { rule, _ in found.rules.append(rule) }
         history.noteProducer(0, .exact)
@@ -58,35 +58,37 @@ struct HistoryRuleTests {
         #expect(found.rules == [.acknowledgedIsKept])
     }
 
-    @Test func `for a record that is elsewhere than acknowledged`() {
+    @Test func `the history check reports a record found at a different offset than acknowledged`()
+    {
         acknowledge(0, at: 1)
         judge([(0, "0/0/0")])
         #expect(found.rules == [.acknowledgedIsKept])
     }
 
-    @Test func `for two records acknowledged at one offset`() {
+    @Test func `the history check reports two records acknowledged at the same offset`() {
         acknowledge(0, at: 0)
         acknowledge(1, at: 0)
         #expect(found.rules == [.offsetsAreUnique])
     }
 
-    @Test func `for a record that nobody sent`() {
+    @Test func `the history check reports a record that no producer sent`() {
         judge([(0, "0/0/9")])
         #expect(found.rules == [.onlyWhatWasSent])
     }
 
-    @Test func `for a record that is there twice or out of order`() {
+    @Test
+    func `the history check reports duplicate or reordered records from an idempotent producer`() {
         judge([(0, "0/0/1"), (1, "0/0/1"), (2, "0/0/0")])
         #expect(found.rules == [.onceAndInOrder, .onceAndInOrder])
     }
 
-    @Test func `not for repetitions of a producer without sequence numbers`() {
+    @Test func `the history check allows duplicates from a non-idempotent producer`() {
         history.noteProducer(0, .repeating)
         judge([(0, "0/0/1"), (1, "0/0/1"), (2, "0/0/0")])
         #expect(found.rules.isEmpty)
     }
 
-    @Test func `for offsets that do not rise`() {
+    @Test func `the history check reports offsets that do not increase`() {
         judge([(1, "0/0/0"), (1, "0/0/1")])
         #expect(found.rules == [.offsetsRise])
         history.noteRead("0/0/0", at: 3, of: place)
@@ -94,7 +96,8 @@ struct HistoryRuleTests {
         #expect(found.rules == [.offsetsRise, .offsetsRise])
     }
 
-    @Test func `for a reader that goes back, unless its next record was given up`() {
+    @Test
+    func `the history check reports a consumer that rewinds unless its next record was deleted`() {
         history.noteRead("0/0/1", at: 1, of: place)
         history.noteRead("0/0/0", at: 0, of: place, givenUp: 3)
         #expect(found.rules.isEmpty)
@@ -102,7 +105,7 @@ struct HistoryRuleTests {
         #expect(found.rules == [.offsetsRise])
     }
 
-    @Test func `for a record that was read and is another, or gone, later`() {
+    @Test func `the history check reports a consumed record that later changes or disappears`() {
         history.noteRead("0/0/0", at: 0, of: place)
         judge([(0, "0/0/1")])
         #expect(found.rules == [.readsAreConsistent])
@@ -122,17 +125,20 @@ struct HistoryRuleTests {
         history.judge([place: texts.map { (Offset($0.0), $0.1) }])
     }
 
-    @Test func `not for a record that compaction took away for a newer one of its key`() {
+    @Test func `the history check allows compaction to remove a record that has a newer value`() {
         judgeCompacted([(1, "0/0/1"), (2, "0/0/2")])
         #expect(found.rules.isEmpty)
     }
 
-    @Test func `for the newest record of a key, gone from a compacted topic`() {
+    @Test func `the history check reports a compacted topic that lost the latest record of a key`()
+    {
         judgeCompacted([(0, "0/0/0"), (2, "0/0/2")])
         #expect(found.rules == [.acknowledgedIsKept, .readsAreConsistent])
     }
 
-    @Test func `for no loss where no sync is asked for`() {
+    @Test
+    func `the history check allows data loss on a topic that does not fsync before acknowledging`()
+    {
         let history = History(isVolatile: true) { rule, _ in found.rules.append(rule) }
         history.noteProducer(0, .exact)
         history.noteSent(.init(producer: 0, partition: 0, index: 0))

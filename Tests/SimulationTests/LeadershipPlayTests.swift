@@ -3,12 +3,14 @@ import Model
 import Simulation
 import Testing
 
-@Suite("A cluster whose leaders fail")
+@Suite("Partition leader failures")
 struct LeadershipPlayTests {
-    /// Pause A, crash B, cut off C, and swap: how acknowledged writes were lost in a system that answers before
-    /// the disk has them.
+    /// Pauses node A, crashes B, isolates C, and then rotates the roles. This sequence has lost acknowledged writes in
+    /// a system that acknowledges before it fsyncs.
     @Test(arguments: [[1, 2, 3], [3, 2, 1]])
-    func `keeps what it acknowledged while pause, power loss and cut go round`(order: [Int]) {
+    func `no acknowledged record is lost when pause, power loss and isolation rotate across nodes`(
+        order: [Int]
+    ) {
         let stage = Stage(UInt64(200 + order[0] * 10 + order[1]))
         for turn in 0..<3 {
             let (paused, crashed, cutOff) = (
@@ -20,7 +22,7 @@ struct LeadershipPlayTests {
             crashed.losePower()
             stage.isolate(cutOff)
             stage.cluster.time.pass(.seconds(1))
-            // The one that slept and the one that fell are a majority: what the third knows must be theirs too.
+            // The paused and the crashed node form a majority, so they must have everything the third one committed.
             paused.resume()
             crashed.start()
             #expect(stage.acknowledgesMore(within: .seconds(15)))
@@ -30,9 +32,9 @@ struct LeadershipPlayTests {
         stage.finish()
     }
 
-    /// KIP-966. The ISR shrinks to one, which then loses what it had not synced.
+    /// The ISR shrinks to one replica, which then loses its unsynced data (KIP-966).
     @Test(arguments: 1...2)
-    func `goes on from eligible replicas when the last one standing loses its tail`(seed: UInt64)
+    func `an ELR member takes over when the last ISR member loses its log tail`(seed: UInt64)
         throws
     {
         let stage = Stage(220 + seed, .separate(controllers: 3, brokers: 3))
@@ -43,9 +45,9 @@ struct LeadershipPlayTests {
             stage.state(of: stage.place)?.isr == [last.id]
         }
         #expect(isAlone)
-        // The one that left while enough were in sync may lack what came after.
+        // Only one follower is eligible. The one that left while the ISR was large enough may lack later records.
         #expect(stage.state(of: stage.place)?.eligibleLeaderReplicas.count == 1)
-        // Nothing is committed by one alone.
+        // A single replica is below `min.insync.replicas` and cannot commit.
         #expect(!stage.acknowledgesMore(1, within: .seconds(2)))
         last.disk.stall(for: .seconds(1))
         stage.cluster.time.pass(.milliseconds(500))
@@ -56,9 +58,10 @@ struct LeadershipPlayTests {
         stage.finish()
     }
 
-    /// The controller has registered it, and it has died before it heard of that.
+    /// The broker dies after the controller has registered it but before it receives the response.
     @Test(arguments: 225...226)
-    func `goes on from an eligible replica that was killed while it registered`(seed: UInt64) throws
+    func `an ELR member that was killed during registration can still become leader`(seed: UInt64)
+        throws
     {
         let stage = Stage(seed, .separate(controllers: 3, brokers: 3))
         let (eligible, _, third) = try stage.killToTheLast()
@@ -76,8 +79,10 @@ struct LeadershipPlayTests {
         stage.finish()
     }
 
-    /// Who acknowledged from memory may have lost it. Only the brokers' own files say that they do.
-    @Test func `waits for its last leader where brokers acknowledge from memory`() throws {
+    /// A broker that acknowledges before fsync may have lost data. Here the setting appears only in the brokers' static
+    /// configuration.
+    @Test func `a partition waits for its last leader if brokers acknowledge before fsync`() throws
+    {
         var plan = ClusterPlan.separate(controllers: 3, brokers: 3)
         plan.brokerSettings = ["log.flush.before.ack=false"]
         let stage = Stage(227, plan)
@@ -86,8 +91,8 @@ struct LeadershipPlayTests {
         stage.finish()
     }
 
-    /// The leader's clients and followers reach it, the controller does not.
-    @Test func `moves a leader that the controller cannot reach, and it acknowledges nothing more`()
+    /// Clients and followers can still reach the leader. Only the controllers cannot.
+    @Test func `leadership moves away from a broker that cannot reach the controllers`()
         throws
     {
         let stage = Stage(231, .separate(controllers: 3, brokers: 3))
@@ -109,9 +114,12 @@ struct LeadershipPlayTests {
         stage.finish()
     }
 
-    /// As when a box between them has forgotten it: the follower's question has arrived, and the answer goes nowhere.
+    /// This simulates a firewall that drops its connection state. The follower's fetch has arrived, but the response is
+    /// lost.
     @Test(arguments: 232...233)
-    func `acknowledges on soon after a follower's connection is gone without a word`(seed: UInt64)
+    func `acknowledgements resume soon after a follower's connection becomes half-open`(
+        seed: UInt64
+    )
         throws
     {
         let stage = Stage(seed, .separate(controllers: 3, brokers: 3))
@@ -123,9 +131,9 @@ struct LeadershipPlayTests {
         stage.finish()
     }
 
-    /// It says that it has no room, so that nobody waits for it as long as for one that is merely slow.
+    /// The follower reports that its disk is full, so the leader does not wait as long as it would for a slow follower.
     @Test(arguments: 238...240)
-    func `goes on soon without a follower whose disk is full, and takes it back`(
+    func `a follower with a full disk leaves the ISR promptly and rejoins when it has space`(
         seed: UInt64
     ) throws {
         let stage = Stage(seed, .separate(controllers: 3, brokers: 4))
@@ -138,7 +146,7 @@ struct LeadershipPlayTests {
         }
         #expect(isOut)
         #expect(stage.acknowledgesMore(within: .seconds(1)))
-        // It does not come and go: changes of an ISR cost the whole cluster.
+        // The follower must not flap, because each ISR change puts load on the whole cluster.
         let epoch = stage.state(of: stage.place)?.partitionEpoch
         stage.cluster.time.pass(.seconds(10))
         #expect(stage.state(of: stage.place)?.partitionEpoch == epoch)
@@ -147,10 +155,12 @@ struct LeadershipPlayTests {
         stage.finish()
     }
 
-    /// A replica leaves the list, so the epoch rises while the leader stays. Who waits for an acknowledgement waits on:
-    /// told that this is no leader any more, a producer without sequence numbers would write twice.
+    /// Removing a replica bumps the leader epoch without changing the leader. Pending produce requests must keep
+    /// waiting, because a NOT_LEADER_OR_FOLLOWER error would make a non-idempotent producer write duplicates.
     @Test(arguments: 236...237)
-    func `goes on waiting for acknowledgements under its next epoch`(seed: UInt64) throws {
+    func `pending produce requests survive an epoch bump that keeps the same leader`(seed: UInt64)
+        throws
+    {
         let stage = Stage(seed, .separate(controllers: 3, brokers: 3), kind: .repeating)
         stage.workload.startReading()
         let leader = try stage.leader()
@@ -172,9 +182,9 @@ struct LeadershipPlayTests {
         #expect(stage.workload.history.failedCount == 0)
     }
 
-    /// The quorum commits nothing then, so that no heartbeat is answered and no lease lasts: what the followers have
-    /// needs none.
-    @Test func `acknowledges with one replica's word while no disk answers for long`() {
+    /// The quorum cannot commit during the stall, so heartbeats get no response and leases expire. Records that the
+    /// followers have replicated can be acknowledged without a lease.
+    @Test func `writes with acks=1 continue without delay while all disks stall`() {
         let stage = Stage(160, kind: .quick, settings: [("flush.before.ack", "false")])
         for node in stage.cluster.nodes { node.disk.stall(for: .milliseconds(1_600)) }
         stage.cluster.time.pass(.seconds(2))
@@ -197,7 +207,8 @@ struct LeadershipPlayTests {
         stage.finish()
     }
 
-    @Test func `goes on without a combined node whose disk hangs, though it led everything`() throws
+    @Test func `writes continue when the disk of a combined node that leads partitions hangs`()
+        throws
     {
         let stage = Stage(242)
         let leader = try stage.leader()

@@ -2,8 +2,8 @@ import Model
 import Simulation
 import Testing
 
-/// Five nodes, so that a quorum is left when the controller dies and another node is cut off with it.
-@Suite("A leader that is fenced")
+/// The tests use five nodes, so a majority remains when the controller dies and another node is isolated.
+@Suite("Leases of fenced leaders")
 struct LeaseTests {
     private func begin(_ seed: UInt64) -> (SimulatedCluster, Workload) {
         let cluster = SimulatedCluster(seed: seed, nodeCount: 5)
@@ -16,7 +16,7 @@ struct LeaseTests {
         return (cluster, workload)
     }
 
-    /// A node that is not the controller; which one is the seed's choice.
+    /// Returns a random node other than the active controller.
     private func victim(_ cluster: SimulatedCluster) -> SimulatedNode {
         let others = cluster.nodes.filter { $0 !== cluster.controller }
         return others[cluster.draw(0...others.count - 1)]
@@ -40,7 +40,7 @@ struct LeaseTests {
     }
 
     @Test(arguments: 200...203 as ClosedRange<UInt64>)
-    func `by a new controller, as it is cut off when the old one dies, holds no lease`(
+    func `a leader isolated when the controller is killed has no lease once it is fenced`(
         seed: UInt64
     ) {
         let (cluster, workload) = begin(seed)
@@ -50,7 +50,7 @@ struct LeaseTests {
     }
 
     @Test(arguments: 210...213 as ClosedRange<UInt64>)
-    func `by a new controller, as the old one's machine falls silent, holds no lease`(
+    func `a leader isolated when the controller loses power has no lease once it is fenced`(
         seed: UInt64
     ) {
         let (cluster, workload) = begin(seed)
@@ -60,7 +60,9 @@ struct LeaseTests {
     }
 
     @Test(arguments: 220...225 as ClosedRange<UInt64>)
-    func `on the side of a controller that is deposed holds no lease`(seed: UInt64) {
+    func `a leader isolated together with the old controller has no lease once it is fenced`(
+        seed: UInt64
+    ) {
         let (cluster, workload) = begin(seed)
         guard let old = cluster.controller else {
             Issue.record("a cluster that serves has a controller")
@@ -77,12 +79,12 @@ struct LeaseTests {
     }
 
     @Test(arguments: 230...235 as ClosedRange<UInt64>)
-    func `because its connections broke and it is cut off, holds no lease`(seed: UInt64) {
+    func `an isolated leader that is fenced after a connection reset has no lease`(seed: UInt64) {
         let (cluster, workload) = begin(seed)
         let victim = victim(cluster)
         isolate(victim, in: cluster)
         cluster.time.pass(.milliseconds(50))
-        // Healing breaks connections as the seed wills; what comes after the break does not arrive.
+        // Healing resets some connections at random. Isolating the node again drops everything after the reset.
         cluster.heal()
         isolate(victim, in: cluster)
         end(cluster, workload)

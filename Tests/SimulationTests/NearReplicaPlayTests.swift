@@ -2,12 +2,14 @@ import Model
 import Simulation
 import Testing
 
-@Suite("A reader in the rack of a follower")
+@Suite("Fetching from followers")
 struct NearReplicaPlayTests {
-    /// The reader reads along through all that may befall the replica it reads from, and its leader. The
-    /// checker looks at every record: that it is committed, and that none is missing or comes twice.
+    /// The consumer tails the topic while its local replica and the leader fail in various ways. The checker verifies
+    /// that every record is committed and that none is missing or duplicated.
     @Test(arguments: [201, 202, 203] as [UInt64])
-    func `reads what is committed, whatever befalls its replica`(_ seed: UInt64) throws {
+    func `a consumer fetching from a follower reads only committed records through failures`(
+        _ seed: UInt64
+    ) throws {
         var plan = ClusterPlan.combined(3)
         plan.readsNearby = true
         let stage = Stage(seed, plan)
@@ -20,13 +22,13 @@ struct NearReplicaPlayTests {
         near.start()
         #expect(stage.isWhole(within: .seconds(10)))
 
-        // Alone with its reader, it believes in a high watermark that others have left behind.
+        // The isolated follower still serves its consumer, but with a stale high watermark.
         stage.isolate(near)
         #expect(stage.acknowledgesMore(within: .seconds(10)))
         stage.cluster.heal()
         #expect(stage.isWhole(within: .seconds(20)))
 
-        // The leader falls, its follower may lead now, and what is left of the old log is cut.
+        // Pause the leader. The follower may take over, and the old leader must truncate its divergent tail.
         let leader = try stage.leader()
         leader.pause()
         #expect(stage.acknowledgesMore(within: .seconds(15)))

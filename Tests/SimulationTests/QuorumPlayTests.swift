@@ -3,14 +3,16 @@ import Model
 import Simulation
 import Testing
 
-@Suite("The quorum of a cluster")
+@Suite("Metadata quorum failures")
 struct QuorumPlayTests {
     private func controller(of stage: Stage) throws -> SimulatedNode {
         try #require(stage.cluster.controller)
     }
 
-    /// Raft §9.6, KIP-996: who cannot hear the leader asks before it raises the term, and is refused.
-    @Test func `is not disturbed by a voter that hears nothing of its leader`() throws {
+    /// A voter that cannot reach the leader sends a pre-vote before it increments the term, and the others reject it
+    /// (Raft §9.6, KIP-996).
+    @Test func `a voter that receives nothing from the leader does not trigger an election`() throws
+    {
         let stage = Stage(300)
         let leader = try controller(of: stage)
         let deaf = try #require(stage.cluster.nodes.first { $0 !== leader })
@@ -25,7 +27,7 @@ struct QuorumPlayTests {
         stage.finish()
     }
 
-    @Test func `is not disturbed by a voter that comes back after long isolation`() throws {
+    @Test func `a voter that returns from a long isolation does not trigger an election`() throws {
         let stage = Stage(301)
         let leader = try controller(of: stage)
         let away = try #require(stage.cluster.nodes.first { $0 !== leader })
@@ -39,8 +41,9 @@ struct QuorumPlayTests {
         stage.finish()
     }
 
-    /// KIP-853. Its vote would be a second one, from a log without what the first one promised.
-    @Test func `does not count a voter that comes back on an empty disk`() throws {
+    /// The node could vote twice in a term, and its log lacks the records that it had acknowledged (KIP-853).
+    @Test func `a voter that returns with an empty disk does not count towards a majority`() throws
+    {
         var plan = ClusterPlan.combined(3)
         plan.keepsVotersInLog = true
         let stage = Stage(310, plan)
@@ -49,7 +52,7 @@ struct QuorumPlayTests {
         wiped.start()
         #expect(stage.acknowledgesMore(within: .seconds(10)))
         #expect(stage.isWhole(within: .seconds(20)))
-        // With it and one other there are two of three processes, but one of three voters.
+        // After the leader is killed, two of three processes run, but only one of them is a voter.
         let leader = try controller(of: stage)
         leader.kill()
         let hasLeader = stage.cluster.time.pass(atMost: .seconds(10)) {
@@ -61,8 +64,8 @@ struct QuorumPlayTests {
         stage.finish()
     }
 
-    /// A static set knows ids only: what runs under one is that voter, with what it has now.
-    @Test func `of static voters outlives the exchange of one disk after the other`() throws {
+    /// A static voter set identifies voters only by node id, so a node with a new disk counts as the same voter.
+    @Test func `a static quorum survives replacing the followers' disks one at a time`() throws {
         let stage = Stage(311)
         let leader = try controller(of: stage)
         for node in stage.cluster.nodes where node !== leader {
@@ -75,8 +78,11 @@ struct QuorumPlayTests {
         stage.finish()
     }
 
-    /// The end of the write and the end of its pause come in one turn, in that order.
-    @Test func `is found by a broker that was slow to write a term without a leader`() throws {
+    /// When the broker resumes, the write completes and its backoff timer fires in the same turn, in that order.
+    @Test
+    func `a broker paused while it persists a leaderless term still finds the next quorum leader`()
+        throws
+    {
         let cluster = SimulatedCluster(seed: 9, .separate(controllers: 3, brokers: 1))
         let (voters, broker) = (cluster.nodes[..<3], cluster[4])
         for voter in voters { voter.start() }

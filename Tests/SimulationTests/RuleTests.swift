@@ -3,7 +3,7 @@ import Simulation
 import TestSupport
 import Testing
 
-@Suite("A rule of partitions is broken")
+@Suite("Checker rules for partitions")
 struct PartitionRuleTests {
     private let stage: CheckerStage
 
@@ -12,34 +12,37 @@ struct PartitionRuleTests {
         stage.commit(isr: [1, 2])
     }
 
-    @Test func `by nobody while both members have on disk what the leader commits`() throws {
+    @Test func `the checker accepts a commit that is durable on all ISR members`() throws {
         for node in 1...2 { try stage.write(node, 0) }
         stage.see(1, end: 1, highWatermark: 1)
         stage.see(2, leads: false, end: 1, highWatermark: 1)
         #expect(stage.broken.isEmpty)
     }
 
-    @Test func `by a leader that commits what a member has not`() throws {
+    @Test func `the checker reports a commit of a record that an ISR member lacks`() throws {
         try stage.write(1, 0)
         stage.see(1, end: 1, highWatermark: 1)
         #expect(stage.broken.contains(.committedIsDurable))
     }
 
-    @Test func `by a leader that commits what a member has not synced`() throws {
+    @Test func `the checker reports a commit of a record that an ISR member has not fsynced`()
+        throws
+    {
         try stage.write(1, 0)
         try stage.write(2, 0, synced: false)
         stage.see(1, end: 1, highWatermark: 1)
         #expect(stage.broken == [.committedIsDurable])
     }
 
-    @Test func `by a disk that lies about syncs`() throws {
+    @Test func `the checker reports a commit that relies on a disk that ignores fsync`() throws {
         stage.disks[1].liesAboutSyncs = true
         for node in 1...2 { try stage.write(node, 0) }
         stage.see(1, end: 1, highWatermark: 1)
         #expect(stage.broken == [.committedIsDurable])
     }
 
-    @Test func `by a follower with other bytes below the high watermark`() throws {
+    @Test func `the checker reports a follower whose log diverges below the high watermark`() throws
+    {
         for node in 1...2 { try stage.write(node, 0) }
         stage.see(1, end: 1, highWatermark: 1)
         try stage.write(3, 0, value: "x")
@@ -47,13 +50,14 @@ struct PartitionRuleTests {
         #expect(stage.broken == [.logsMatch])
     }
 
-    @Test func `by a follower with a high watermark that no leader had`() throws {
+    @Test func `the checker reports a follower whose high watermark exceeds every leader's`() throws
+    {
         for node in 1...2 { try stage.write(node, 0) }
         stage.see(2, leads: false, end: 1, highWatermark: 1)
         #expect(stage.broken == [.logsMatch])
     }
 
-    @Test func `by a new leader that lacks what was committed`() throws {
+    @Test func `the checker reports a new partition leader that lacks committed records`() throws {
         for node in 1...2 { try stage.write(node, 0) }
         stage.see(1, end: 1, highWatermark: 1)
         stage.commit(isr: [3], leader: 3, epoch: 1, partitionEpoch: 1, at: 2)
@@ -61,21 +65,21 @@ struct PartitionRuleTests {
         #expect(stage.broken.contains(.leaderIsComplete))
     }
 
-    @Test func `by a controller that takes an incomplete replica into the ISR or ELR`() throws {
+    @Test func `the checker reports an ELR member that lacks committed records`() throws {
         for node in 1...2 { try stage.write(node, 0) }
         stage.see(1, end: 1, highWatermark: 1)
         stage.commit(isr: [1, 2], elr: [3], partitionEpoch: 1, at: 2)
         #expect(stage.broken == [.candidatesAreComplete])
     }
 
-    @Test func `by a member of the ISR that cuts off what is committed`() throws {
+    @Test func `the checker reports an ISR member that truncates committed records`() throws {
         for node in 1...2 { try stage.write(node, 0) }
         stage.see(1, end: 1, highWatermark: 1)
         stage.see(2, leads: false, end: 0, highWatermark: 0)
         #expect(stage.broken == [.candidatesAreComplete])
     }
 
-    @Test func `not by a node whose disk was exchanged, until it is in the ISR again`() throws {
+    @Test func `the checker exempts a node with a replaced disk until it rejoins the ISR`() throws {
         for node in 1...2 { try stage.write(node, 0) }
         stage.see(1, end: 1, highWatermark: 1)
         stage.exchangeDisk(of: 2)
@@ -86,7 +90,10 @@ struct PartitionRuleTests {
         #expect(stage.broken == [.candidatesAreComplete])
     }
 
-    @Test func `not by a leader that learns late that a member's disk was exchanged`() throws {
+    @Test
+    func `the checker accepts a commit by a leader that has not yet learned of a replaced disk`()
+        throws
+    {
         for node in 1...2 { try stage.write(node, 0) }
         stage.exchangeDisk(of: 2)
         stage.commit(isr: [1], partitionEpoch: 1, at: 2)
@@ -94,7 +101,10 @@ struct PartitionRuleTests {
         #expect(stage.broken.isEmpty)
     }
 
-    @Test func `by a leader that counts on what was not on the disk that was taken out`() throws {
+    @Test
+    func `the checker reports a commit of a record that was never durable on a replaced disk`()
+        throws
+    {
         try stage.write(1, 0)
         try stage.write(2, 0, synced: false)
         stage.exchangeDisk(of: 2)
@@ -103,7 +113,10 @@ struct PartitionRuleTests {
         #expect(stage.broken == [.committedIsDurable])
     }
 
-    @Test func `not by a leader that commits in the turn in which it stands down`() throws {
+    @Test
+    func `the checker verifies a commit made in the same turn in which the leader steps down`()
+        throws
+    {
         for node in 1...2 { try stage.write(node, 0) }
         stage.see(1, end: 1, highWatermark: 0)
         stage.see(1, leads: false, end: 1, highWatermark: 1)
@@ -114,7 +127,10 @@ struct PartitionRuleTests {
         #expect(stage.broken == [.committedIsDurable])
     }
 
-    @Test func `not by one that has heard before of a member that left`() throws {
+    @Test
+    func `the checker accepts a resigning leader's commit that relies on a recently shrunk ISR`()
+        throws
+    {
         try stage.write(1, 0)
         stage.see(1, end: 1, highWatermark: 0)
         stage.commit(isr: [1], partitionEpoch: 1, at: 2)
@@ -123,7 +139,9 @@ struct PartitionRuleTests {
         #expect(stage.broken.isEmpty)
     }
 
-    @Test func `by a log that is cut and keeps an epoch of what is gone`() throws {
+    @Test func `the checker reports a truncated log that keeps the epoch of the removed records`()
+        throws
+    {
         for offset in 0...1 as ClosedRange<Int64> { try stage.write(2, offset, epoch: 1) }
         stage.see(2, leads: false, end: 2, highWatermark: 0, newestEpochStart: 1)
         #expect(stage.broken.isEmpty)
@@ -131,14 +149,14 @@ struct PartitionRuleTests {
         #expect(stage.broken == [.epochsAreOfTheLog])
     }
 
-    @Test func `by a log that is longer in its list of epochs than on the disk`() {
+    @Test func `the checker reports a leader epoch that starts beyond the log end offset`() {
         stage.see(1, end: 0, highWatermark: 0, newestEpochStart: 0)
         #expect(stage.broken.isEmpty)
         stage.see(1, end: 0, highWatermark: 0, newestEpochStart: 1)
         #expect(stage.broken == [.epochsAreOfTheLog])
     }
 
-    @Test func `by records that are written below the recovery point`() throws {
+    @Test func `the checker reports unsynced records below the recovery point`() throws {
         try stage.writeRecoveryPoint(1, 1)
         try stage.write(1, 0)
         stage.see(1, end: 1, highWatermark: 0)
@@ -151,7 +169,7 @@ struct PartitionRuleTests {
         #expect(stage.broken == [.recoveryPointsHold])
     }
 
-    @Test func `by a compaction above the recovery point`() throws {
+    @Test func `the checker reports compaction above the recovery point`() throws {
         for offset in 0...1 as ClosedRange<Int64> { try stage.write(1, offset) }
         try stage.writeRecoveryPoint(1, 1)
         for cleaned in 0...1 as ClosedRange<Int64> {
@@ -162,7 +180,10 @@ struct PartitionRuleTests {
         #expect(stage.broken == [.recoveryPointsHold])
     }
 
-    @Test func `by a log that gives up what is to be kept, or is not committed`() throws {
+    @Test
+    func `the checker reports a log start offset that passes retained or uncommitted records`()
+        throws
+    {
         for offset in 0...1 as ClosedRange<Int64> {
             for node in 1...2 { try stage.write(node, offset, base: offset) }
         }
@@ -174,14 +195,16 @@ struct PartitionRuleTests {
         #expect(stage.checker.violations.count == 2)
     }
 
-    @Test func `by a reassignment that ends before the newcomer is in sync`() {
+    @Test
+    func `the checker reports a reassignment that completes before the new replica is in sync`() {
         stage.commit(isr: [1, 2], adding: [3], partitionEpoch: 1, at: 2)
         #expect(stage.broken.isEmpty)
         stage.commit(isr: [1, 2], partitionEpoch: 2, at: 3)
         #expect(stage.broken == [.newcomersAreInSync])
     }
 
-    @Test func `by a leader that says it ends where nothing is committed, or before what is`()
+    @Test
+    func `the checker reports a latest offset that is uncommitted or omits acknowledged records`()
         throws
     {
         for node in 1...2 { try stage.write(node, 0) }
@@ -194,7 +217,10 @@ struct PartitionRuleTests {
         #expect(stage.broken == [.endsAreCurrent, .endsAreCurrent])
     }
 
-    @Test func `by a replica that begins anew while its log lies in another directory`() throws {
+    @Test
+    func `the checker reports a replica that is recreated while another directory has its log`()
+        throws
+    {
         try stage.write(3, 0)
         stage.see(3, leads: false, end: 1, highWatermark: 0)
         stage.see(3, life: 2, leads: false, end: 1, highWatermark: 0)
@@ -203,57 +229,60 @@ struct PartitionRuleTests {
         #expect(stage.broken == [.replicasKeepTheirLogs])
     }
 
-    @Test func `by two leaders of one epoch`() {
+    @Test func `the checker reports two partition leaders in the same leader epoch`() {
         stage.see(1, end: 0, highWatermark: 0)
         stage.see(2, end: 0, highWatermark: 0)
         #expect(stage.broken == [.oneLeaderPerLeaderEpoch])
     }
 
-    @Test func `by a high watermark that falls`() throws {
+    @Test func `the checker reports a partition high watermark that decreases`() throws {
         for offset in 0...1 { for node in 1...2 { try stage.write(node, Int64(offset)) } }
         stage.see(1, end: 2, highWatermark: 2)
         stage.see(1, end: 2, highWatermark: 1)
         #expect(stage.broken == [.highWatermarkNeverFalls])
     }
 
-    @Test func `by a leader that counts on fewer than the controller has committed`() {
+    @Test
+    func `the checker reports a leader that uses a smaller ISR than the controller committed`() {
         stage.see(1, isr: [1], end: 0, highWatermark: 0)
         #expect(stage.broken == [.isrIsAsCommitted])
     }
 
-    @Test func `by a leader that acts on a state nobody has committed`() {
+    @Test func `the checker reports a leader that uses an uncommitted partition epoch`() {
         stage.see(1, partitionEpoch: 5, end: 0, highWatermark: 0)
         #expect(stage.broken == [.isrIsAsCommitted])
     }
 
-    @Test func `by a leader that acts on an old state that nobody ever committed`() {
+    @Test
+    func `the checker reports a leader that uses an old partition epoch that was never committed`()
+    {
         stage.commit(isr: [1, 2], partitionEpoch: 7, at: 2)
         stage.see(1, partitionEpoch: 5, end: 0, highWatermark: 0)
         #expect(stage.broken == [.isrIsAsCommitted])
     }
 
-    @Test func `by an acknowledgement before the commit`() throws {
+    @Test func `the checker reports a record that is acknowledged before it is committed`() throws {
         stage.checker.acknowledged(0, of: TopicPartition("orders", 0))
         #expect(stage.broken == [.acknowledgedIsCommitted])
     }
 
-    @Test func `by a reader that is given what is not committed`() {
+    @Test func `the checker reports a consumer that receives an uncommitted record`() {
         stage.checker.wasRead(0, of: TopicPartition("orders", 0))
         #expect(stage.broken == [.readsAreCommitted])
     }
 
-    @Test func `by a state that cannot be`() {
+    @Test func `the checker reports a partition whose leader is not in the ISR`() {
         stage.commit(isr: [2], leader: 1, partitionEpoch: 1, at: 2)
         #expect(stage.broken == [.partitionStatesAreValid])
     }
 
-    @Test func `by two nodes that see other metadata at the same offset`() {
+    @Test func `the checker reports two nodes with different metadata at the same offset`() {
         stage.checker.observe(stage.image([1, 3], [], 1, 0, 0, 1), of: 2)
         #expect(stage.broken == [.metadataAgrees])
     }
 }
 
-@Suite("A rule of the quorum is broken")
+@Suite("Checker rules for the quorum")
 struct QuorumRuleTests {
     private let stage: CheckerStage
     private let log = "__cluster_metadata-0"
@@ -265,33 +294,40 @@ struct QuorumRuleTests {
         stage.seeQuorum(1, highWatermark: 1)
     }
 
-    @Test func `by nobody while a majority has what the leader commits`() throws {
+    @Test func `the checker accepts a quorum commit that is durable on a majority`() throws {
         try commitOne()
         stage.seeQuorum(2, leads: false, highWatermark: 1)
         #expect(stage.broken.isEmpty)
     }
 
-    @Test func `by a leader that commits what is only on its own disk`() throws {
+    @Test func `the checker reports a quorum commit that is durable only on the leader`() throws {
         try stage.write(1, 0, epoch: 1, to: log)
         try stage.write(2, 0, epoch: 1, to: log, synced: false)
         stage.seeQuorum(1, highWatermark: 1)
         #expect(stage.broken == [.quorumCommitsOnMajority])
     }
 
-    @Test func `by a commit that counts a voter whose disk was exchanged`() throws {
+    @Test func `the checker reports a quorum commit that counts a voter with a new directory id`()
+        throws
+    {
         stage.exchangeDisk(of: 2)
         try commitOne()
         #expect(stage.broken == [.quorumCommitsOnMajority])
     }
 
-    @Test func `not by a commit that counts what was on a disk before it was taken out`() throws {
+    @Test
+    func `the checker accepts a quorum commit that was durable on a disk before its replacement`()
+        throws
+    {
         for node in 1...2 { try stage.write(node, 0, epoch: 1, to: log) }
         stage.exchangeDisk(of: 2)
         stage.seeQuorum(1, highWatermark: 1)
         #expect(stage.broken.isEmpty)
     }
 
-    @Test func `by a leader that writes voters while those before are not committed`() throws {
+    @Test func `the checker reports a voter change made before the previous one is committed`()
+        throws
+    {
         try commitOne()
         stage.seeQuorum(1, highWatermark: 1, votersOffset: 0)
         stage.seeQuorum(1, highWatermark: 1, votersOffset: 1)
@@ -300,33 +336,36 @@ struct QuorumRuleTests {
         #expect(stage.broken == [.votersChangeOneByOne])
     }
 
-    @Test func `by a node that goes by voters which were cut off its log`() {
+    @Test func `the checker reports a node that uses a voter set that was truncated from its log`()
+    {
         stage.seeQuorum(1, leads: false, highWatermark: nil, votersOffset: 4, logEnd: 5)
         #expect(stage.broken.isEmpty)
         stage.seeQuorum(1, leads: false, highWatermark: nil, votersOffset: 4, logEnd: 4)
         #expect(stage.broken == [.votersAreOfTheLog])
     }
 
-    @Test func `by two leaders of a term`() {
+    @Test func `the checker reports two quorum leaders in the same term`() {
         stage.seeQuorum(1, highWatermark: nil)
         stage.seeQuorum(2, highWatermark: nil)
         #expect(stage.broken == [.oneLeaderPerTerm])
     }
 
-    @Test func `by a leader that lacks what was committed`() throws {
+    @Test func `the checker reports a quorum leader that lacks committed records`() throws {
         try commitOne()
         stage.seeQuorum(3, term: 2, highWatermark: nil)
         #expect(stage.broken == [.quorumLeaderIsComplete])
     }
 
-    @Test func `by a follower with other bytes`() throws {
+    @Test func `the checker reports a quorum follower whose log diverges from the committed log`()
+        throws
+    {
         try commitOne()
         try stage.write(3, 0, epoch: 1, value: "x", to: log)
         stage.seeQuorum(3, leads: false, highWatermark: 1)
         #expect(stage.broken == [.quorumLogsMatch])
     }
 
-    @Test func `by a term or a high watermark that falls`() throws {
+    @Test func `the checker reports a quorum term or high watermark that decreases`() throws {
         try commitOne()
         stage.seeQuorum(1, leads: false, term: 0, highWatermark: 1)
         #expect(stage.broken == [.quorumNeverGoesBack])
@@ -335,7 +374,9 @@ struct QuorumRuleTests {
         #expect(stage.checker.violations.count == 2)
     }
 
-    @Test func `by a term or a vote that falls back on disk`() throws {
+    @Test func `the checker reports a stored term that decreases or a stored vote that changes`()
+        throws
+    {
         try stage.writeElection(1, term: 4)
         try stage.writeElection(1, term: 5, voted: 2)
         try stage.writeElection(1, term: 6)
@@ -348,12 +389,12 @@ struct QuorumRuleTests {
         #expect(stage.broken.dropFirst().first == .termsOnDiskNeverFall)
     }
 
-    @Test func `by a vote that is not synced`() throws {
+    @Test func `the checker reports a vote that is stored without an fsync`() throws {
         try stage.writeElection(1, term: 4, voted: 2, synced: false)
         #expect(stage.broken == [.termsOnDiskNeverFall])
     }
 
-    @Test func `by a voter that votes for two in a term`() {
+    @Test func `the checker reports a voter that votes for two candidates in one term`() {
         stage.checker.heard(3, votesFor: 1, in: 5)
         stage.checker.heard(3, votesFor: 1, in: 5)
         stage.checker.heard(3, votesFor: 2, in: 6)
@@ -362,19 +403,20 @@ struct QuorumRuleTests {
         #expect(stage.broken == [.oneVotePerTerm])
     }
 
-    @Test func `by a leader that commits nothing of its own term`() throws {
+    @Test func `the checker reports a leader that commits only entries from earlier terms`() throws
+    {
         for node in 1...2 { try stage.write(node, 0, epoch: 1, to: log) }
         stage.seeQuorum(1, term: 2, highWatermark: 1)
         #expect(stage.broken == [.quorumCommitsItsTerm])
     }
 
-    @Test func `by a voter that forgets its vote when it is restarted`() {
+    @Test func `the checker reports a voter that loses its vote in a restart`() {
         stage.checker.heard(3, votesFor: 1, in: 5)
         stage.seeQuorum(3, life: 2, leads: false, term: 4, highWatermark: nil)
         #expect(stage.broken == [.votesAreRemembered])
     }
 
-    @Test func `by a leader that goes on although it was replaced`() {
+    @Test func `the checker reports a superseded quorum leader that does not step down`() {
         stage.seeQuorum(1, highWatermark: nil)
         stage.seeQuorum(2, term: 2, highWatermark: nil)
         for _ in 0..<30 {
@@ -384,14 +426,14 @@ struct QuorumRuleTests {
         #expect(stage.broken == [.oldLeadersStepDown])
     }
 
-    @Test func `not by a voter whose disk was exchanged and that is another now`() {
+    @Test func `the checker accepts a second vote in a term from a node with a new directory id`() {
         stage.checker.heard(3, votesFor: 1, in: 5)
         stage.exchangeDisk(of: 3)
         stage.checker.heard(3, votesFor: 2, in: 5)
         #expect(stage.broken.isEmpty)
     }
 
-    @Test func `not by a vote that is heard after its disk was exchanged`() {
+    @Test func `the checker attributes a delayed vote to the replaced disk that stored it`() {
         stage.exchangeDisk(of: 3)
         stage.checker.heard(3, stage.directoryIDs[2], votesFor: 3, in: 7)
         stage.seeQuorum(3, life: 2, leads: false, term: 0, highWatermark: nil)

@@ -1,17 +1,18 @@
 import Simulation
 import Testing
 
-@Suite("Seeds")
+@Suite("Fault run seeds")
 struct SeedTests {
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
-    func `of faults break no rule`(seed: UInt64) {
+    func `a fault run violates no invariant`(seed: UInt64) {
         let run = FaultRun(seed: seed)
         run.play()
         #expect(run.workloads[0].history.acknowledgedCount > 100)
         run.cluster.expectNoViolation()
     }
 
-    @Test func `have one history each`() {
+    @Test
+    func `a fault run produces the same trace for the same seed and a different one for another`() {
         let first = FaultRun(seed: 21)
         first.play()
         let again = FaultRun(seed: 21)

@@ -4,16 +4,18 @@ import Testing
 
 @testable import Simulation
 
-@Suite("A share group whose state cannot be stored")
+@Suite("Share state outage")
 struct ShareOutagePlayTests {
     private final class Seen: @unchecked Sendable {
-        // SAFETY: a simulated world lives on one thread.
+        // SAFETY: The whole simulation runs on a single thread.
         var records: Set<String> = []
     }
 
-    /// For ten times as long as records are lent. A member's requests come to nothing then, one after the other, and
-    /// what it was given with each counts as delivered.
-    @Test func `gives up no record that nobody has seen`() throws {
+    /// The outage lasts ten times as long as the acquisition lock. The member's requests fail repeatedly during that
+    /// time, and each failed request counts as a delivery of the records that it acquired.
+    @Test func `a share group archives no undelivered record while its state cannot be persisted`()
+        throws
+    {
         var plan = ClusterPlan.separate(controllers: 3, brokers: 3)
         plan.settings = [
             "group.share.min.record.lock.duration.ms=1000",
@@ -35,7 +37,7 @@ struct ShareOutagePlayTests {
         }
         member.start()
         #expect(cluster.time.pass(atMost: .seconds(10)) { !seen.records.isEmpty })
-        // One replica is too few for a write.
+        // With only one replica left, writes to the share state topic fail.
         let leader = try stage.leader()
         let others = cluster.nodes.filter { $0.role.isBroker && $0 !== leader }
         for other in others { other.kill() }

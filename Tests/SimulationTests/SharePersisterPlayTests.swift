@@ -9,15 +9,15 @@ import WireMessages
 @testable import Broker
 @testable import Simulation
 
-@Suite("A broker that has the state of share groups kept")
+@Suite("Share state persister")
 struct SharePersisterPlayTests {
     private typealias Initialize = InitializeShareGroupStateRequest
     private typealias Read = ReadShareGroupStateRequest
     private typealias Write = WriteShareGroupStateRequest
 
-    /// What one request is answered.
+    /// The responses to one request.
     private final class Asked<Response>: @unchecked Sendable {
-        // SAFETY: a simulated world lives on one thread.
+        // SAFETY: The whole simulation runs on a single thread.
         var responses: [Response] = []
     }
 
@@ -31,7 +31,7 @@ struct SharePersisterPlayTests {
         return asked
     }
 
-    /// A broker asks, and has an answer for all three partitions within `limit`.
+    /// Sends `request` through a broker's persister and expects results for all three partitions within `limit`.
     private func answer<Request: ShareStateRequest>(
         _ stage: Stage, _ node: SimulatedNode, within limit: Duration = .seconds(5),
         _ request: Request
@@ -85,7 +85,7 @@ struct SharePersisterPlayTests {
         return Read(groupID: "g", topics: [.init(topicID: topic, partitions: parts)])
     }
 
-    /// The broker on which the coordinator of a share partition lives.
+    /// Returns the broker that hosts the share coordinator for partition 0.
     private func coordinator(_ stage: Stage, _ topic: UUID) throws -> SimulatedNode {
         let image = try #require(stage.newest)
         let key: Identifier = "g:\(topic):0"
@@ -95,7 +95,7 @@ struct SharePersisterPlayTests {
     }
 
     @Test(arguments: 1...3 as ClosedRange<UInt64>, [true, false])
-    func `finds it at the next coordinator`(seed: UInt64, isKilled: Bool) throws {
+    func `share state survives a share coordinator failover`(seed: UInt64, isKilled: Bool) throws {
         let (stage, brokers, topic) = try begin(260 + seed)
         let written = try answer(stage, brokers[1], write(topic, leaderEpoch: 1, start: 10))
         #expect(written.allSatisfy { $0.errorCode == .none })
@@ -113,8 +113,10 @@ struct SharePersisterPlayTests {
         stage.finish()
     }
 
-    /// Whoever asks has others waiting, who must not wait for ever.
-    @Test func `is told in time that nobody can keep it`() throws {
+    /// Clients are waiting for the persister's result, so it must not block indefinitely.
+    @Test func `a share state write fails at the request timeout when no coordinator is available`()
+        throws
+    {
         let (stage, brokers, topic) = try begin(270)
         for broker in brokers.dropFirst() { broker.pause() }
         let asked = ask(brokers[0], write(topic, leaderEpoch: 1, start: 10))
@@ -131,7 +133,7 @@ struct SharePersisterPlayTests {
         stage.finish()
     }
 
-    /// Has the leader of a partition give one record to a member; how many it gives.
+    /// Asks a partition leader to acquire at most one record for a member, and returns the number acquired.
     private func given(by node: SimulatedNode, of key: PartitionKey, _ stage: Stage) -> Int? {
         answer(by: node, of: key, stage, recordsMax: 1)?.count
     }
@@ -163,8 +165,10 @@ struct SharePersisterPlayTests {
         return asked.responses.first
     }
 
-    /// It has not heard that it was replaced, and members reach it.
-    @Test func `gives out nothing that its successor may have given out`() throws {
+    /// The isolated leader does not know that it was replaced, and members can still reach it.
+    @Test func `an isolated leader stops delivering share records once it has been replaced`()
+        throws
+    {
         let (stage, _, topic) = try begin(291)
         let key = PartitionKey(TopicID(topic), 0)
         let former = try stage.leader()
@@ -181,8 +185,10 @@ struct SharePersisterPlayTests {
         stage.finish()
     }
 
-    /// In the header of the third batch: the first two are whole.
-    @Test func `gives out what lies before damage, and has that mended`() throws {
+    /// The corruption is in the header of the third batch. The first two batches are intact.
+    @Test func `a share fetch returns the records before a corrupt batch and triggers a repair`()
+        throws
+    {
         let (stage, _, topic) = try begin(
             293, settings: ["log.flush.offset.checkpoint.interval.ms=500"], segmentBytes: 2_048,
             start: 0)
@@ -208,8 +214,8 @@ struct SharePersisterPlayTests {
         stage.finish()
     }
 
-    /// Without controllers nobody has a lease, and nobody is replaced.
-    @Test func `gives records out while there is no controller`() throws {
+    /// Without controllers, no broker has a lease, but no leader can be replaced either.
+    @Test func `a leader keeps delivering share records while all controllers are down`() throws {
         let (stage, brokers, topic) = try begin(292)
         let key = PartitionKey(TopicID(topic), 0)
         let leader = try stage.leader()
@@ -224,15 +230,17 @@ struct SharePersisterPlayTests {
         stage.finish()
     }
 
-    /// What was acknowledged of one share partition.
+    /// The acknowledged state of one share partition.
     private struct Kept {
         var start: Int64 = -1
         var offsets: Set<Int64> = []
     }
 
-    /// Its coordinators cut their logs all the time, and die.
+    /// The share coordinators prune their logs continuously and are killed or paused at random.
     @Test(arguments: 281...283 as ClosedRange<UInt64>)
-    func `finds all that it was told is kept`(seed: UInt64) throws {
+    func `acknowledged share state survives log pruning and coordinator failures`(seed: UInt64)
+        throws
+    {
         let (stage, brokers, topic) = try begin(
             seed,
             settings: [
@@ -244,7 +252,7 @@ struct SharePersisterPlayTests {
         var asked: [(part: Write.PartitionData, answer: Asked<WriteShareGroupStateResponse>)] = []
         for round in 0..<400 as Range<Int64> {
             if chance.next() % 40 == 0 {
-                // One at a time: two make the minimum.
+                // Fail only one broker at a time, because `min.insync.replicas` is 2.
                 for broker in brokers {
                     broker.resume()
                     broker.start()

@@ -4,17 +4,17 @@ import Testing
 
 @testable import Simulation
 
-@Suite("Seeds of share groups")
+@Suite("Share group seeds")
 struct ShareSeedTests {
     @Test(arguments: 1...2 as ClosedRange<UInt64>)
-    func `break no rule`(seed: UInt64) {
+    func `a share group run violates no invariant`(seed: UInt64) {
         let run = ShareRun(seed: seed)
         run.play()
         run.cluster.expectNoViolation()
         #expect(run.book.doneCount > 100)
     }
 
-    @Test func `have one history each`() {
+    @Test func `a share group run produces the same trace for the same seed`() {
         let first = ShareRun(seed: 5)
         first.play()
         let again = ShareRun(seed: 5, records: false)
@@ -22,9 +22,11 @@ struct ShareSeedTests {
         #expect(first.cluster.time.trace == again.cluster.time.trace)
     }
 
-    /// The state may be kept, and nobody have heard of it, or half of it.
+    /// The state may be persisted, wholly or partly, without the leader receiving a response.
     @Test(arguments: ShareRun.Victim.allCases)
-    func `break no rule when somebody is lost while state is kept`(victim: ShareRun.Victim) {
+    func `a share group run violates no invariant when a broker fails during a state write`(
+        victim: ShareRun.Victim
+    ) {
         let run = ShareRun(seed: 11, victim)
         run.play()
         run.cluster.expectNoViolation()
@@ -32,7 +34,7 @@ struct ShareSeedTests {
     }
 }
 
-@Suite("The book of a share group")
+@Suite("Share group checker")
 struct ShareBookTests {
     private let key = PartitionKey(TopicID(UUID(high: 1, low: 2)), 0)
     private let place = TopicPartition("t", 0)
@@ -65,7 +67,7 @@ struct ShareBookTests {
             now: at(milliseconds + 10))
     }
 
-    @Test func `notices a record that comes again though it is done with`() {
+    @Test func `the share checker reports the redelivery of an accepted record`() {
         let (book, broken) = begin()
         lend(book, to: "a", at: 0, deliveries: 1, by: reign)
         book.said(.accept, of: 5...5, key, by: "a")
@@ -77,7 +79,7 @@ struct ShareBookTests {
     }
 
     @Test
-    func `notices two who have a record at once, but not after the lock or with another leader`() {
+    func `the share checker reports a record acquired twice under one lock and one leader`() {
         let (book, broken) = begin()
         lend(book, to: "a", at: 0, deliveries: 1, by: reign)
         lend(book, to: "b", at: 20, deliveries: 1, by: .init(node: 2, epoch: 4))
@@ -87,7 +89,8 @@ struct ShareBookTests {
         #expect(broken.rules == [.loansHaveOneHolder, .loansHaveOneHolder])
     }
 
-    @Test func `lets others have what was given back, or whose member is gone`() {
+    @Test
+    func `the share checker allows redelivery after a release, a disconnect or a closed session`() {
         let (book, broken) = begin()
         lend(book, to: "a", at: 0, deliveries: 1, by: reign)
         book.said(.release, of: 5...6, key, by: "a")
@@ -99,7 +102,7 @@ struct ShareBookTests {
         #expect(broken.rules.isEmpty)
     }
 
-    @Test func `notices deliveries that are not counted, or too many`() {
+    @Test func `the share checker reports a delivery count that repeats or exceeds the limit`() {
         let (book, broken) = begin()
         lend(book, to: "a", at: 0, deliveries: 1, by: reign)
         book.connectionEnded(1)
@@ -110,7 +113,7 @@ struct ShareBookTests {
         #expect(Set(broken.rules) == [.deliveriesAreCounted])
     }
 
-    @Test func `notices a start that goes back, and records that were passed over`() {
+    @Test func `the share checker reports a start offset that decreases or skips records`() {
         let (book, broken) = begin()
         lend(book, to: "a", at: 0, deliveries: 1, by: reign)
         book.said(.reject, of: 6...6, key, by: "a")

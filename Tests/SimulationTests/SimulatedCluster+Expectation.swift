@@ -2,7 +2,7 @@ import Simulation
 import Testing
 
 extension SimulatedCluster {
-    /// No rule was broken; else tells which, the seed, and what happened last.
+    /// Expects that no rule was violated. On failure it records the seed, the violations and the most recent events.
     func expectNoViolation(_ location: SourceLocation = #_sourceLocation) {
         guard !checker.violations.isEmpty else { return }
         let rules = checker.violations.map(\.description).joined(separator: "\n  ")

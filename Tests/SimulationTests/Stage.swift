@@ -3,14 +3,14 @@ import Model
 import Simulation
 import Testing
 
-/// A cluster under load, on which a play is performed: faults at exactly the places the play names.
+/// A test fixture for scripted scenarios: a running cluster under load, into which a test injects specific faults.
 struct Stage {
     let cluster: SimulatedCluster
     let workload: Workload
 
     /// - Parameters:
-    ///   - segmentBytes: of the load's topic, if not as many as usual.
-    ///   - settings: of that topic.
+    ///   - segmentBytes: The segment size of the workload's topic, or nil for the default.
+    ///   - settings: The configuration of that topic.
     init(
         _ seed: UInt64, _ plan: ClusterPlan = .combined(3), kind: ProducerKind = .exact,
         segmentBytes: Int? = nil, settings: [(name: String, value: String)] = []
@@ -27,22 +27,22 @@ struct Stage {
         workload.history.forgetGap()
     }
 
-    /// The first partition of the load.
+    /// The first partition of the workload's topic.
     var place: TopicPartition { TopicPartition(workload.topic, 0) }
 
-    /// A partition as the newest metadata that a node has describes it.
+    /// Returns a partition's state in the newest metadata image of any node.
     func state(of place: TopicPartition) -> PartitionImage? {
         newest?.topic(named: place.topic)?.partition(place.partition)
     }
 
-    /// The newest metadata that a node has.
+    /// The newest metadata image of any node.
     var newest: MetadataImage? {
         let images = cluster.nodes.compactMap(\.metadata)
         return images.max { $0.position.lastOffset < $1.position.lastOffset }
     }
 
-    /// Kills all brokers with the first partition, so that only two of them may be made its leader: one that left the
-    /// ISR when it was at its minimum, and the one that was left.
+    /// Kills all replicas of the first partition, the leader last. Only two can then be elected: `eligible`, which left
+    /// the ISR when it was at its minimum size, and `last`, the final ISR member.
     func killToTheLast() throws -> (
         eligible: SimulatedNode, last: SimulatedNode, third: SimulatedNode
     ) {
@@ -63,7 +63,8 @@ struct Stage {
         )
     }
 
-    /// Nobody leads the first partition while only `others` are back: what was acknowledged may be missing there.
+    /// Expects the first partition to stay leaderless while only `others` run, because they may lack acknowledged
+    /// records. Then starts `last` and expects writes to resume.
     func goesOnOnly(with last: SimulatedNode, after others: [SimulatedNode]) {
         for other in others { other.start() }
         #expect(!acknowledgesMore(1, within: .seconds(3)))
@@ -78,14 +79,15 @@ struct Stage {
         return try #require(cluster.nodes.first { $0.id == id })
     }
 
-    /// A node with a replica of the first partition that is neither its leader nor the controller, if it can be.
+    /// Returns a broker that does not lead the first partition and, if possible, is not the active controller.
     func bystander() throws -> SimulatedNode {
         let leader = try leader()
         let others = cluster.nodes.filter { $0.role.isBroker && $0 !== leader }
         return try #require(others.first { !$0.isController } ?? others.first)
     }
 
-    /// Batches of the first partition in closed segments, which all replicas have: waits until there are so many.
+    /// Waits for `count` batches of the first partition that are in closed segments and on all replicas, and returns
+    /// them.
     func sealedBatches(of node: SimulatedNode, atLeast count: Int) -> [SealedBatch] {
         var batches: [SealedBatch] = []
         for _ in 0..<100 where batches.count < count {
@@ -95,7 +97,7 @@ struct Stage {
         return batches
     }
 
-    /// Gives all partitions of the load to some brokers, then to others.
+    /// Reassigns all partitions of the workload to each replica list in turn.
     func assignAll(inTurnTo lists: [Int]...) {
         for replicas in lists {
             for place in workload.partitions {
@@ -105,7 +107,7 @@ struct Stage {
         }
     }
 
-    /// Has a node keep the first partition in `directory`.
+    /// Moves a node's replica of the first partition to `directory`.
     func move(of node: SimulatedNode, to directory: String) {
         workload.admin.move(place, of: node.id, to: directory)
         awaitOperator()
@@ -117,7 +119,7 @@ struct Stage {
         cluster.time.pass(.seconds(1))
     }
 
-    /// Cuts both ways between a node and all others.
+    /// Cuts the links between `node` and all other nodes in both directions.
     func isolate(_ node: SimulatedNode) {
         for other in cluster.nodes where other !== node {
             cluster.cut(from: node, to: other)
@@ -125,7 +127,7 @@ struct Stage {
         }
     }
 
-    /// Goes on until something more is acknowledged; whether that happens within `limit`.
+    /// Advances time until `count` more records are acknowledged. Returns false if that does not happen within `limit`.
     func acknowledgesMore(_ count: Int = 20, within limit: Duration) -> Bool {
         let before = workload.history.acknowledgedCount
         return cluster.time.pass(atMost: limit) {
@@ -133,7 +135,7 @@ struct Stage {
         }
     }
 
-    /// Whether all replicas are in sync within `limit`.
+    /// Advances time until all replicas are in sync. Returns false if that does not happen within `limit`.
     func isWhole(within limit: Duration) -> Bool {
         cluster.time.pass(atMost: limit) {
             (0..<workload.partitionCount).allSatisfy { number in
@@ -143,7 +145,8 @@ struct Stage {
         }
     }
 
-    /// Peace: everything works, nothing that was acknowledged is lost, no rule was broken.
+    /// Heals all links and restarts all nodes. Then expects full recovery, no lost acknowledged records and no
+    /// violations.
     func finish() {
         cluster.heal()
         for node in cluster.nodes {

@@ -2,9 +2,9 @@ import Model
 import Simulation
 import Testing
 
-@Suite("Three nodes in one thread")
+@Suite("Simulated cluster startup")
 struct ThreeNodesTests {
-    @Test func `boot, elect a controller and serve`() {
+    @Test func `three nodes start, elect a controller and serve clients`() {
         let cluster = SimulatedCluster(seed: 1)
         cluster.start()
         #expect(cluster.allServe(within: .seconds(2)))
@@ -12,20 +12,21 @@ struct ThreeNodesTests {
         cluster.expectNoViolation()
     }
 
-    @Test func `lose no time when one of them starts alone`() {
+    @Test func `a single-node cluster serves clients within 25 milliseconds`() {
         let cluster = SimulatedCluster(seed: 2, nodeCount: 1)
         cluster.start()
-        // Half of what a single pause between two attempts to register once was.
+        // The limit is half of the former backoff between two registration attempts.
         #expect(cluster.allServe(within: .milliseconds(25)))
     }
 
-    /// A follower may hear of a new topic before its leader does, and ask too early: that must cost milliseconds.
+    /// A follower may learn of a new topic before the leader does and fetch too early. That must cost only
+    /// milliseconds.
     @Test(arguments: 21...32)
-    func `take a new topic's first records at once`(seed: UInt64) {
+    func `a new topic acknowledges its first records within 35 milliseconds`(seed: UInt64) {
         let cluster = SimulatedCluster(seed: seed)
         cluster.start()
         #expect(cluster.allServe(within: .seconds(2)))
-        // Nodes that copy from each other already are quicker than the news.
+        // Create another topic first, because running fetchers can get ahead of the metadata propagation.
         #expect(Workload(on: cluster, topic: "before", partitionCount: 12).createTopic())
         cluster.time.pass(.seconds(1))
         let workload = Workload(on: cluster)
@@ -38,7 +39,7 @@ struct ThreeNodesTests {
     }
 
     @Test(arguments: 1...3)
-    func `make a topic through any of them, and give back what was written`(node: Int) {
+    func `a topic created through any node returns the records produced to it`(node: Int) {
         let cluster = SimulatedCluster(seed: UInt64(10 + node))
         cluster.start()
         #expect(cluster.allServe(within: .seconds(2)))

@@ -3,9 +3,9 @@ import Testing
 
 @testable import Simulation
 
-@Suite("Producers of transactions")
+@Suite("Transactions under failures")
 struct TransactionPlayTests {
-    /// Three nodes that serve, and producers that have begun.
+    /// Starts a cluster and `count` transactional producers.
     private func begin(
         _ seed: UInt64, _ count: Int, _ shape: ClusterPlan = .combined(3), settings: [String] = []
     ) -> (SimulatedCluster, TransactionBook, [SimulatedTransactor]) {
@@ -26,15 +26,15 @@ struct TransactionPlayTests {
         return (cluster, book, producers)
     }
 
-    /// Each node's memory is full of records that wait for coordinators on the others.
-    @Test func `go on with hardly any memory`() {
+    /// Each node's request memory fills up with produce requests that wait for coordinators on other nodes.
+    @Test func `transactions keep committing with a very small request memory pool`() {
         let memory = ["socket.request.max.bytes=2000", "queued.max.request.bytes=2000"]
         let (cluster, book, _) = begin(254, 100, settings: memory)
         #expect(cluster.time.pass(atMost: .seconds(5)) { book.commitCount > 100 })
         cluster.expectNoViolation()
     }
 
-    @Test func `go on without controllers`() {
+    @Test func `transactions keep committing while all controllers are down`() {
         let (cluster, book, _) = begin(255, 6, .separate(controllers: 1, brokers: 3))
         #expect(cluster.time.pass(atMost: .seconds(10)) { book.commitCount > 30 })
         cluster[1].kill()
@@ -45,14 +45,15 @@ struct TransactionPlayTests {
         cluster.expectNoViolation()
     }
 
-    /// Its kernel keeps all connections, so whoever has asked it something hears nothing, not even that it is gone.
+    /// The paused broker's kernel keeps its connections open, so clients get neither a response nor a disconnect.
     @Test(arguments: 251...253)
-    func `go on soon when a broker is stopped`(seed: UInt64) throws {
+    func `transactions complete within a bounded time while a broker is paused`(seed: UInt64) throws
+    {
         let (cluster, book, producers) = begin(seed, 6)
         #expect(cluster.time.pass(atMost: .seconds(10)) { book.commitCount > 30 })
         try #require(cluster.nodes.first { !$0.isController }).pause()
         for producer in producers { producer.finish() }
-        // A producer may have to ask it three times, for three seconds each, before it turns to another.
+        // A producer may need three attempts, each with a 3 s timeout, before it switches to another broker.
         #expect(cluster.time.pass(atMost: .seconds(20)) { producers.allSatisfy(\.isDone) })
         cluster.makePeace()
         cluster.expectNoViolation()

@@ -2,10 +2,10 @@ import Testing
 
 @testable import Simulation
 
-@Suite("Seeds of transactions")
+@Suite("Transaction seeds")
 struct TransactionSeedTests {
     @Test(arguments: [1, 2] as [UInt64])
-    func `break no rule`(seed: UInt64) {
+    func `a transaction run violates no invariant`(seed: UInt64) {
         let run = TransactionRun(seed: seed)
         run.play()
         run.cluster.expectNoViolation()
@@ -13,7 +13,8 @@ struct TransactionSeedTests {
         #expect(run.book.abortCount > 5)
     }
 
-    @Test func `notice what is not whole`() {
+    @Test func `the transaction checker reports partially read and aborted-but-read transactions`()
+    {
         var causes: [String] = []
         let book = TransactionBook { rule, cause in
             #expect(rule == .transactionsAreWhole)

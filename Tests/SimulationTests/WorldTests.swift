@@ -3,9 +3,10 @@ import Model
 import Simulation
 import Testing
 
-@Suite("A simulated world")
+@Suite("Simulated cluster")
 struct WorldTests {
-    @Test func `stands still when something spins, and says so`() {
+    @Test
+    func `the simulation halts and reports a busy loop when the event rate exceeds its limit`() {
         let cluster = SimulatedCluster(seed: 1)
         cluster.time.eventsPerSecondMax = 1_000
         cluster.start()
@@ -15,7 +16,7 @@ struct WorldTests {
         #expect(cluster.time.now < before + .seconds(1))
     }
 
-    @Test func `notices a node that ends by itself though its disk is sound`() {
+    @Test func `the checker reports a node that exits although its disk is healthy`() {
         let cluster = SimulatedCluster(seed: 1)
         cluster.start()
         #expect(cluster.allServe(within: .seconds(5)))
@@ -23,14 +24,14 @@ struct WorldTests {
         #expect(cluster.time.pass(atMost: .seconds(5)) { !cluster[1].isRunning })
         cluster.expectNoViolation()
         cluster[1].disk.recover()
-        // Somebody has formatted it for another cluster.
+        // Wipe the disk without marking it faulty, so that the node cannot start.
         cluster[1].disk.wipe()
         cluster[1].start()
         #expect(cluster.checker.violations.map(\.rule) == [.soundNodesRun])
     }
 
     @Test(arguments: [false, true])
-    func `has controllers of their own, whose voters stand in the log or not`(inLog: Bool) {
+    func `a cluster with dedicated controllers works with a static or dynamic quorum`(inLog: Bool) {
         var plan = ClusterPlan.separate(controllers: 3, brokers: 3)
         plan.keepsVotersInLog = inLog
         let cluster = SimulatedCluster(seed: 2, plan)
@@ -46,7 +47,9 @@ struct WorldTests {
     }
 
     @Test(arguments: 1...3)
-    func `has nodes with two directories, one of which fails and comes back`(failing: Int) {
+    func `a broker keeps serving when one of two log directories fails, and recovers on restart`(
+        failing: Int
+    ) {
         var plan = ClusterPlan.combined(3)
         plan.directoryCount = 2
         let cluster = SimulatedCluster(seed: 4, plan)
@@ -74,8 +77,10 @@ struct WorldTests {
         cluster.expectNoViolation()
     }
 
-    /// Nothing that lies there begins anew elsewhere: it would be there twice (decision 0023).
-    @Test func `has nodes that are started without a dead directory, and get it back as it was`() {
+    /// The dead directory's replicas must not be recreated elsewhere, because they would then exist twice (decision
+    /// 0023).
+    @Test
+    func `a broker restarts without a dead log directory and later recovers its replicas intact`() {
         var plan = ClusterPlan.combined(3)
         plan.directoryCount = 2
         let cluster = SimulatedCluster(seed: 4, plan)
@@ -105,7 +110,7 @@ struct WorldTests {
     }
 
     @Test
-    func `has nodes that find what a deleted topic left on a dead disk beside its namesake's`() {
+    func `a broker starts when a recovered directory has logs of a deleted and recreated topic`() {
         var plan = ClusterPlan.combined(3)
         plan.directoryCount = 2
         let cluster = SimulatedCluster(seed: 4, plan)
@@ -139,8 +144,11 @@ struct WorldTests {
         cluster.expectNoViolation()
     }
 
-    /// Seed 1798153944, by hand.
-    @Test func `has nodes that find on a mended disk the old logs of replicas that began anew`() {
+    /// A scripted reproduction of seed 1798153944.
+    @Test
+    func
+        `a broker marks old logs in a recovered directory as stray if the replicas were recreated`()
+    {
         var plan = ClusterPlan.combined(3)
         plan.directoryCount = 2
         let stage = Stage(4, plan)
@@ -154,8 +162,8 @@ struct WorldTests {
         #expect(!strays.isEmpty && strays.allSatisfy { $0.hasPrefix("/data2/") })
     }
 
-    /// The newer log is the only one that has everything, and its disk is dead now.
-    @Test func `does not let the old log of a replica lead in the place of the newer`() throws {
+    /// The newer log is the only complete copy, and its directory is now dead.
+    @Test func `a replica's old log is not elected leader while its newer log is offline`() throws {
         var plan = ClusterPlan.separate(controllers: 3, brokers: 3)
         plan.directoryCount = 3
         let stage = Stage(4, plan)
@@ -173,7 +181,7 @@ struct WorldTests {
         node.disk.deadDirectories = ["/data3"]
         node.start()
         #expect(time.pass(atMost: .seconds(5)) { node.isServing })
-        // Nor is it any newer for having been moved.
+        // Moving the old log to another directory must not make it count as current.
         stage.move(of: node, to: "/data")
         stage.workload.admin.electPreferredLeaders()
         #expect(!time.pass(atMost: .seconds(3)) { stage.state(of: stage.place)?.leader != nil })
@@ -184,8 +192,8 @@ struct WorldTests {
         stage.finish()
     }
 
-    /// While it is copied, the copy is refused: no directory is at fault.
-    @Test func `moves a replica in which a bit flipped into another directory once it is repaired`()
+    /// The copy is rejected while the batch is corrupt, but neither log directory goes offline.
+    @Test func `moving a corrupt replica to another log directory completes after the repair`()
         throws
     {
         var plan = ClusterPlan.combined(3)
@@ -217,9 +225,9 @@ struct WorldTests {
         stage.finish()
     }
 
-    /// Names of its files wait for a sync when it goes.
+    /// The directory entries of the topic's files are still waiting for an fsync when the topic is deleted.
     @Test(arguments: 7...9)
-    func `deletes a topic under load, and no directory is at fault`(seed: UInt64) {
+    func `deleting a topic under load does not take a log directory offline`(seed: UInt64) {
         var plan = ClusterPlan.combined(3)
         plan.settings = ["auto.create.topics.enable=false"]
         let stage = Stage(seed, plan)
@@ -238,7 +246,7 @@ struct WorldTests {
         stage.finish()
     }
 
-    @Test func `goes on when a voter's disk is exchanged and formatted anew`() {
+    @Test func `a cluster keeps working after a voter's disk is replaced and reformatted`() {
         var plan = ClusterPlan.combined(3)
         plan.keepsVotersInLog = true
         let cluster = SimulatedCluster(seed: 3, plan)
@@ -259,7 +267,7 @@ struct WorldTests {
         cluster.expectNoViolation()
     }
 
-    @Test func `shows its nodes walls' clocks that are wrong, and goes on`() {
+    @Test func `a cluster keeps working when wall clocks are skewed or jump`() {
         let cluster = SimulatedCluster(seed: 4)
         cluster[1].clock.set(aheadBy: .seconds(3_600))
         cluster.start()
@@ -275,7 +283,8 @@ struct WorldTests {
         cluster.expectNoViolation()
     }
 
-    @Test func `delivers attempts to connect twice, slowly and with losses`() {
+    @Test
+    func `a cluster keeps working with duplicate connection attempts, latency and packet loss`() {
         let cluster = SimulatedCluster(seed: 5)
         cluster.network.doubledConnectionOneIn = 2
         for node in cluster.nodes {
@@ -299,7 +308,9 @@ struct WorldTests {
         cluster.expectNoViolation()
     }
 
-    @Test func `knows what a cluster still wants, and when it wants nothing`() {
+    @Test
+    func `the checker sees the cluster as unhealthy while a broker is down and healthy afterwards`()
+    {
         let cluster = SimulatedCluster(seed: 6)
         cluster.start()
         #expect(cluster.allServe(within: .seconds(5)))

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Telemetry
 
-/// Keeps lines and tells a time that tests set.
+/// A log sink that records lines, with a clock that the test controls.
 private final class Notebook: Sendable {
     private let state = Mutex((time: Int64(0), lines: [String]()))
 
@@ -19,9 +19,9 @@ private final class Notebook: Sendable {
     }
 }
 
-@Suite("A log")
+@Suite("Logging")
 struct LogTests {
-    @Test func `writes events with their fields in order`() {
+    @Test func `a log line contains the timestamp, level, event and fields in order`() {
         let notebook = Notebook()
         notebook.time = 1_795_251_600_123
         notebook.logging().log("controller").info(
@@ -38,7 +38,7 @@ struct LogTests {
         (1_709_251_199_000, "2024-02-29T23:59:59.000Z"),
         (4_107_542_400_000, "2100-03-01T00:00:00.000Z"), (-1, "1969-12-31T23:59:59.999Z"),
     ])
-    func `knows the calendar`(time: Int64, text: String) {
+    func `timestamps are formatted as ISO 8601 across leap years`(time: Int64, text: String) {
         #expect(Timestamp(time).iso8601 == text)
     }
 
@@ -49,7 +49,7 @@ struct LogTests {
         #expect(notebook.lines == ["1970-01-01T00:00:00.000Z INFO loaded took=12ms rate=1048576"])
     }
 
-    @Test func `does not build lines that nobody reads`() {
+    @Test func `log fields are not evaluated below the logger's level`() {
         let notebook = Notebook()
         let log = notebook.logging().log("raft")
         var built = 0
@@ -63,7 +63,7 @@ struct LogTests {
         #expect(built == 1)
     }
 
-    @Test func `changes a logger's level while it runs, and root's for the others`() {
+    @Test func `log levels can change at run time and default to the root level`() {
         let notebook = Notebook()
         let logging = notebook.logging()
         let raft = logging.log("raft")
@@ -77,7 +77,7 @@ struct LogTests {
         #expect(!raft.isWriting(.warn))
     }
 
-    @Test func `lets no peer forge a line`() {
+    @Test func `control characters in log fields are escaped to prevent log injection`() {
         let notebook = Notebook()
         notebook.logging().log("net").warn(
             "refused", ["reason": "a\nb \"c\" \u{1B}[0m", "client": ""])
@@ -86,14 +86,14 @@ struct LogTests {
                 #"refused reason="a\nb \"c\" \u{1b}[0m" client="""#) ?? false)
     }
 
-    @Test func `cuts what a peer made long`() {
+    @Test func `long log field values are truncated`() {
         let notebook = Notebook()
         notebook.logging().log("net").warn(
             "refused", ["reason": String(repeating: "x", count: 100_000)])
         #expect(notebook.lines[0].utf8.count < 1200)
     }
 
-    @Test func `writes one line per interval, event and peer, and tells how many it held back`() {
+    @Test func `peer events are logged once per interval with a count of suppressed lines`() {
         let notebook = Notebook()
         let logging = notebook.logging()
         let log = logging.log("net")
@@ -107,7 +107,7 @@ struct LogTests {
         #expect(notebook.lines.last?.hasSuffix("peer=10.0.0.5:9 suppressed=4") ?? false)
     }
 
-    @Test func `tells of what it held back even when nothing follows`() {
+    @Test func `the suppressed line count is reported even if no further event occurs`() {
         let notebook = Notebook()
         let logging = notebook.logging()
         for _ in 0..<3 { logging.log("net").write(.warn, "invalidFrame", peer: "a") }
@@ -120,7 +120,7 @@ struct LogTests {
         #expect(notebook.lines.last?.hasSuffix("WARN invalidFrame peer=a suppressed=2") ?? false)
     }
 
-    @Test func `bounds what it remembers of peers`() {
+    @Test func `the log rate limiter tracks a bounded number of peers`() {
         let notebook = Notebook()
         let log = notebook.logging().log("net")
         for peer in 0..<5000 { log.write(.warn, "invalidFrame", peer: "\(peer)") }

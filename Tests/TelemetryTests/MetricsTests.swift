@@ -4,7 +4,7 @@ import Testing
 
 @testable import Telemetry
 
-@Suite("A node's metrics")
+@Suite("Metrics")
 struct MetricsTests {
     private let now = Instant(nanoseconds: 0)
 
@@ -12,7 +12,7 @@ struct MetricsTests {
         Exposition.render(metrics.snapshot(at: now) + extra).utf8 ?? ""
     }
 
-    @Test func `add up the cells of all loops`() {
+    @Test func `counters with the same labels are summed into one series`() {
         let metrics = Metrics()
         let first = metrics.counter(Catalogue.bytesIn, "orders")
         let second = metrics.counter(Catalogue.bytesIn, "orders")
@@ -27,7 +27,7 @@ struct MetricsTests {
                 """)
     }
 
-    @Test func `never go back when a cell is retired`() {
+    @Test func `a counter series keeps the count of a retired counter`() {
         let metrics = Metrics()
         let cell = metrics.counter(Catalogue.isrShrinks)
         cell.add(5)
@@ -36,21 +36,21 @@ struct MetricsTests {
         #expect(text(metrics).contains("isrshrinks_total 6\n"))
     }
 
-    @Test func `show the largest lag, not the sum`() {
+    @Test func `a lag metric reports the maximum of its gauges instead of the sum`() {
         let metrics = Metrics()
         metrics.gauge(Catalogue.fetcherMaxLag, "Replica").set(7)
         metrics.gauge(Catalogue.fetcherMaxLag, "Replica").set(9)
         #expect(text(metrics).contains("maxlag{clientId=\"Replica\"} 9\n"))
     }
 
-    @Test func `forget the series of what is gone`() {
+    @Test func `a removed metric series is no longer exported`() {
         let metrics = Metrics()
         metrics.gauge(Catalogue.logSize, "orders", "0").set(7)
         metrics.remove(Catalogue.logSize, "orders", "0")
         #expect(text(metrics).isEmpty)
     }
 
-    @Test func `show all series of a metric together, sorted`() {
+    @Test func `exported series are grouped by metric and sorted by label`() {
         let metrics = Metrics()
         metrics.counter(Catalogue.bytesIn, "b").add(1)
         metrics.counter(Catalogue.bytesOut).add(1)
@@ -63,12 +63,12 @@ struct MetricsTests {
             ])
     }
 
-    @Test func `escape what a peer may have chosen`() {
+    @Test func `special characters in metric label values are escaped`() {
         let sample = MetricSample(Catalogue.fetcherMaxLag, ["a\"b\\c\nd"], 1)
         #expect((Exposition.render([sample]).utf8 ?? "").contains(#"{clientId="a\"b\\c\nd"} 1"#))
     }
 
-    @Test func `show times as Kafka does, in milliseconds`() {
+    @Test func `durations are exported in milliseconds, as in Kafka`() {
         let metrics = Metrics()
         metrics.histogram(Catalogue.flushes).record(.milliseconds(8), at: now)
         let text = text(metrics)
@@ -77,7 +77,7 @@ struct MetricsTests {
         #expect(text.contains("logflushrateandtimems{quantile=\"0.999\"} 8."))
     }
 
-    @Test func `have one name each, and only known letters`() {
+    @Test func `metric names are unique and follow the Prometheus naming rules`() {
         var names: Set<String> = []
         for metric in Catalogue.all {
             #expect(names.insert(metric.name).inserted, "\(metric.name)")
@@ -87,12 +87,12 @@ struct MetricsTests {
                 })
             #expect(metric.help.hasSuffix("."), "\(metric.name)")
             guard case .counter = metric.kind else { continue }
-            // Attributes of Kafka's client-like beans keep their own ending.
+            // Metrics derived from Kafka's client-style MBeans keep their `_count` suffix.
             #expect(metric.name.hasSuffix("_total") || metric.name.hasSuffix("_count"))
         }
     }
 
-    @Test func `tell of the process under the usual names`() {
+    @Test func `process metrics use the standard Prometheus names`() {
         let facts = ProcessFacts(
             cpuSeconds: 1.5, residentBytes: 2, openFiles: 3, openFilesMax: 4, startTime: 5)
         let text = Exposition.render(facts.samples).utf8 ?? ""
@@ -101,9 +101,9 @@ struct MetricsTests {
     }
 }
 
-@Suite("A histogram")
+@Suite("Histogram")
 struct HistogramTests {
-    @Test func `finds quantiles within a sixteenth`() {
+    @Test func `histogram quantiles are accurate to within 6.25 percent`() {
         let histogram = Histogram()
         for value in 1...10_000 { histogram.record(Int64(value), at: .zero) }
         let summary = histogram.summary(at: .zero)
@@ -114,7 +114,7 @@ struct HistogramTests {
         }
     }
 
-    @Test func `survives the largest and the smallest value`() {
+    @Test func `a histogram handles the maximum value and negative values`() {
         let histogram = Histogram()
         histogram.record(.max, at: .zero)
         histogram.record(-1, at: .zero)
@@ -122,7 +122,7 @@ struct HistogramTests {
         #expect(histogram.summary(at: .zero).quantile(0.5) == 0)
     }
 
-    @Test func `forgets old values in its quantiles, never in its count`() {
+    @Test func `old values expire from histogram quantiles but stay in the count`() {
         let histogram = Histogram()
         histogram.record(1000, at: .zero)
         let later = Instant.zero + .seconds(61)

@@ -2,13 +2,12 @@ internal import Bytes
 public import Model
 public import Ports
 
-/// A file system in memory that can lose power: what was not synced is lost, kept or torn, as
-/// chance has it.
+/// An in-memory file system that simulates power failures, in which unsynced data is randomly lost, kept or torn.
 ///
-/// Directory entries and file contents are durable only once synced, as on a real disk that
-/// promises no more. One thread at a time uses it.
+/// Directory entries and file contents are durable only after a sync, which is all that a real disk guarantees. The
+/// file system is not thread-safe.
 public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
-    // SAFETY of the marker: tests run one file system on one thread.
+    // SAFETY: `@unchecked Sendable` is sound because tests use each file system from one thread.
     struct Change {
         let offset: Int
         let bytes: [UInt8]?
@@ -18,7 +17,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
         var bytes: [UInt8] = []
         var written = Timestamp(0)
         var durable: [UInt8] = []
-        /// Writes, and with nil bytes truncations to `offset`, since the last sync.
+        /// The writes since the last sync. A change with nil `bytes` is a truncation to `offset`.
         var changes: [Change] = []
     }
 
@@ -27,17 +26,17 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
         var directories: Set<String> = []
         var durableEntries: [String: Node] = [:]
         var durableDirectories: Set<String> = []
-        /// What happened to names of files since the last sync, in order.
+        /// The file creations, renames and removals since the last sync, in order.
         var changes: [NameChange] = []
 
-        /// A change as programs see it.
+        /// Applies a change to the visible entries and records it as unsynced.
         func change(_ change: NameChange) {
             change.apply(to: &entries)
             changes.append(change)
         }
     }
 
-    /// A file gets a name, loses one, or both, which is a rename: that happens whole or not at all.
+    /// An atomic change to a directory: a creation (`added`), a removal (`removed`) or a rename (both).
     struct NameChange {
         let node: Node
         var removed: String?
@@ -52,37 +51,37 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
         }
     }
 
-    /// What a disk promises of changes of names that no sync of the directory has made durable.
+    /// The ordering guarantee for unsynced directory changes.
     public enum NameOrder: Sendable {
-        /// A power loss takes the last of them, as journals of file systems keep the order in a directory.
+        /// A power failure loses only the most recent changes, as on a journaling file system.
         case kept
-        /// A power loss takes any of them.
+        /// A power failure may lose any subset of the changes.
         case any
     }
 
     private(set) var directories: [String: Directory] = ["/": Directory()]
     private var random: PRNG
-    /// Counts down with each write; at zero writes fail with `noSpace` until raised.
+    /// Decremented by each write. At zero, a write stores half of its bytes and fails with `noSpace`.
     public var writesUntilFull = Int.max
-    /// In which order names reach the disk.
+    /// The order in which unsynced directory changes reach the disk.
     public var nameOrder = NameOrder.any
-    /// Counts down with each change of names or bytes and each sync; at zero all of them fail: the process is
-    /// about to die there.
+    /// Decremented by each directory change, write, truncation and sync. At zero they all fail, which simulates a crash
+    /// at that step.
     public var stepsUntilDeath = Int.max
     public var descriptorSupply = DescriptorSupply.ample
-    /// Fails single operations, as in `rename` or `sync`, by the path that they are about.
+    /// Injects an error into an operation, selected by its name (such as `rename` or `sync`) and path.
     public var fault: (_ operation: String, _ path: String) -> FileError.Kind? = { _, _ in nil }
-    /// Whether directories have no room for another name.
+    /// If true, renames fail with `noSpace`.
     public var hasNoRoomForNames = false
     /// The time at which files are written.
     public var now = Timestamp(0)
-    /// What the disk says is free.
+    /// The reported free space in bytes.
     public var free: Int64 = 1 << 40
-    /// Directories that lie on other disks than the rest, by the disks' numbers.
+    /// The volume ids of directories that are not on the default volume 0.
     public var volumes: [String: UInt64] = [:]
-    /// Runs in each sync of a file.
+    /// Called during each file sync.
     public var whenSyncing: () -> Void = {}
-    /// A failing write leaves half of its bytes.
+    /// The number of file syncs so far.
     public private(set) var syncs = 0
     public private(set) var directorySyncs = 0
     public private(set) var calls = 0
@@ -260,7 +259,8 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
     }
     func noteCall() { calls += 1 }
 
-    /// The power goes. With `keepEverything` only the process dies: the kernel still writes it all.
+    /// Simulates a power failure. With `keepEverything`, simulates a process crash, in which the kernel keeps all
+    /// writes.
     public func crash(keepEverything: Bool = false) {
         locked = []
         stepsUntilDeath = .max
@@ -298,16 +298,14 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
         directory.changes = []
     }
 
-    /// Each unsynced change happened, did not, or happened in part; their order on the disk is
-    /// anybody's.
+    /// Randomly applies, drops or tears each unsynced change, because the disk may write them in any order.
     private func loseBytes(_ node: Node) {
         guard !node.changes.isEmpty else { return }
         var bytes = node.durable
         let mode = random.below(4)
         for change in node.changes {
             let isLost = mode == 0 || (mode == 1 && random.below(2) == 0)
-            // A cut frees its blocks: what is written later lies elsewhere, and is lost with the
-            // cut.
+            // A truncation frees its blocks, so later writes go to other blocks and are lost if the truncation is.
             if isLost, change.bytes == nil { break }
             if isLost { continue }
             guard let written = change.bytes else {

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Tools
 
-@Suite("A tool's arguments")
+@Suite("Command-line argument parsing")
 struct ArgumentsTests {
     static let flags = [
         Flag.bootstrapServer, Flag.zookeeper,
@@ -30,7 +30,8 @@ struct ArgumentsTests {
         }
     }
 
-    @Test func `are written with a blank, an equals sign or one letter`() throws {
+    @Test func `an option's value may follow a space, an equals sign or a one-letter flag`() throws
+    {
         #expect(try parse("--topic a").value("topic") == "a")
         #expect(try parse("--topic=a=b").value("topic") == "a=b")
         #expect(try parse("-o -5").number("offset") == -5)
@@ -39,20 +40,20 @@ struct ArgumentsTests {
         #expect(try parse("--props a=1 b=2 --list").values("props") == ["a=1", "b=2"])
     }
 
-    @Test func `may be cut short or have one dash, as Kafka takes them`() throws {
+    @Test func `an option may be abbreviated or have a single dash, as in Kafka's tools`() throws {
         #expect(try parse("--top a").value("topic") == "a")
         #expect(try parse("-topic a -li").has("list"))
         #expect(try parse("--bootstrap h:1").outdated.isEmpty)
     }
 
-    @Test func `keep subcommands apart`() throws {
+    @Test func `subcommands are parsed as positional arguments`() throws {
         let arguments = try parse("--topic a describe --list", positionals: 1)
         #expect(arguments.positionals == ["describe"])
         #expect(arguments.has("list"))
         #expect(refusal("describe") == "describe is not an option")
     }
 
-    @Test func `are refused if the tool has no such flag`() {
+    @Test func `unknown options, missing values and unexpected values are rejected`() {
         #expect(refusal("--bogus") == "bogus is not a recognized option")
         #expect(refusal("-x") == "x is not a recognized option")
         #expect(refusal("--topic") == "Option topic requires an argument")
@@ -60,34 +61,34 @@ struct ArgumentsTests {
         #expect(refusal("--list=yes") == "--list takes no value")
     }
 
-    @Test func `are refused if a flag for one value has several`() throws {
+    @Test func `repeating a single-value option is rejected`() throws {
         #expect(
             refusal("--topic a --topic b")
                 == "Found multiple arguments for option topic, but you asked for only one")
         #expect(refusal("--list --list") == nil)
-        // Kafka's newer tools take the last.
+        // Kafka's newer tools use the last value.
         let last = try Arguments(
             ["--topic", "a", "--topic", "b"], flags: Self.flags, lastValueCounts: true)
         #expect(last.values("topic") == ["b"])
     }
 
-    @Test func `say what to use instead of a flag that is gone`() {
+    @Test func `the error for a removed option names its replacement`() {
         #expect(refusal("--zookeeper h:2181") == "--zookeeper is gone: use --bootstrap-server")
     }
 
-    @Test func `take an older name and tell the new one`() throws {
+    @Test func `a deprecated option name is accepted and reported with its new name`() throws {
         let arguments = try parse("--broker-list h:1")
         #expect(arguments.value("bootstrap-server") == "h:1")
         #expect(arguments.outdated.map(\.old) == ["--broker-list"])
         #expect(arguments.outdated.map(\.new) == ["--bootstrap-server"])
     }
 
-    @Test func `are numbers within their range`() throws {
+    @Test func `a numeric option must be a number within its range`() throws {
         #expect(throws: ToolFailure.self) { try parse("--offset x").number("offset") }
         #expect(throws: ToolFailure.self) { try parse("--offset 7").number("offset", in: 0...5) }
     }
 
-    @Test func `name exactly one action`() throws {
+    @Test func `exactly one action option must be given`() throws {
         #expect(try parse("--list").only(of: ["list", "topic"]) == "list")
         #expect(throws: ToolFailure.self) {
             try parse("--list --topic a").only(of: ["list", "topic"])
@@ -96,9 +97,9 @@ struct ArgumentsTests {
     }
 }
 
-@Suite("A tool's name")
+@Suite("Tool name resolution")
 struct ToolNameTests {
-    @Test func `is the program's own name or its first word`() {
+    @Test func `the tool is selected by the executable name or the first argument`() {
         func name(_ words: String...) -> String? { Tools.toolName(words)?.name }
         #expect(name("/usr/bin/kafka-topics.sh", "--list") == "topics")
         #expect(name("kafka-console-producer") == "console-producer")
@@ -107,7 +108,7 @@ struct ToolNameTests {
         #expect(Tools.toolName(["kafka-topics", "--list"])?.words == ["--list"])
     }
 
-    @Test func `may be that of Kafka's class`() throws {
+    @Test func `kafka-run-class.sh selects a tool by its Java class name`() throws {
         let offsets = try #require(
             Tools.toolName([
                 "/opt/kafka/bin/kafka-run-class.sh", "-Xmx1g", "kafka.tools.GetOffsetShell",
@@ -124,12 +125,12 @@ struct ToolNameTests {
         }
     }
 
-    @Test func `is unique`() {
+    @Test func `tool names are unique`() {
         let names = Tools.all.map { $0.name }
         #expect(Set(names).count == names.count)
     }
 
-    @Test func `stands for flags that do not clash`() {
+    @Test func `no tool has duplicate option names or letters`() {
         for tool in Tools.all {
             let names = (tool.flags + Tools.commonFlags).flatMap { [$0.name] + $0.aliases }
             #expect(Set(names).count == names.count, "\(tool.name)")

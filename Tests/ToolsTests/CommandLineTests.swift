@@ -6,7 +6,7 @@ import Testing
 
 @testable import Tools
 
-/// The usage error that the checks before a tool runs report for `words`, or nil if the checks pass.
+/// Runs a tool's argument validation on `words` and returns the usage error, or nil if the arguments are valid.
 private func usageError(_ tool: any Tool.Type, _ words: String...) -> String? {
     do {
         try tool.checkActions(

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Tools
 
-@Suite("The environment of a container")
+@Suite("ContainerEnvironment")
 struct ContainerEnvironmentTests {
     private func properties(
         _ environment: [String: String], mounted: Properties? = nil
@@ -12,7 +12,7 @@ struct ContainerEnvironmentTests {
         return try ContainerConfiguration.validated(environment, files: files).properties
     }
 
-    @Test func `names keys by dots, underscores and dashes`() {
+    @Test func `underscores in KAFKA_ variables map to dots, underscores and dashes in keys`() {
         let expected: [(String, String?)] = [
             ("KAFKA_NODE_ID", "node.id"),
             ("KAFKA_LOG_RETENTION_MS", "log.retention.ms"),
@@ -27,7 +27,7 @@ struct ContainerEnvironmentTests {
         }
     }
 
-    @Test func `names files with secrets`() throws {
+    @Test func `secret-file variables resolve to store paths and passwords`() throws {
         let environment = [
             "KAFKA_SSL_KEYSTORE_FILENAME": "keys.jks", "KAFKA_SSL_KEYSTORE_CREDENTIALS": "word",
             "KAFKA_SSL_TRUSTSTORE_CREDENTIALS": "", "PATH": "/bin",
@@ -43,7 +43,7 @@ struct ContainerEnvironmentTests {
             ])
     }
 
-    @Test func `starts one node if it says nothing`() throws {
+    @Test func `a container without KAFKA_ variables defaults to a single combined node`() throws {
         let it = try properties(["PATH": "/bin"])
         #expect(it["process.roles"] == "broker,controller")
         #expect(it["listeners"] == "PLAINTEXT://:9092,CONTROLLER://:9093")
@@ -53,21 +53,21 @@ struct ContainerEnvironmentTests {
         #expect(it["log.dirs"] == "/var/lib/kafka/data")
     }
 
-    @Test func `leaves the voters to the format if that names them`() throws {
+    @Test func `STORAGE_FORMAT_ARGS selects a dynamic quorum instead of static voters`() throws {
         let it = try properties(["STORAGE_FORMAT_ARGS": " --standalone"])
         #expect(it["controller.quorum.voters"] == nil)
         #expect(it["controller.quorum.bootstrap.servers"] == "localhost:9093")
     }
 
-    @Test func `keeps the defaults of what it does not say`() throws {
+    @Test func `setting one container variable keeps the defaults of the others`() throws {
         let it = try properties(["KAFKA_NODE_ID": "7", "KAFKA_NUM_PARTITIONS": "5"])
         #expect(it["node.id"] == "7" && it["num.partitions"] == "5")
         #expect(it["controller.quorum.voters"] == "7@localhost:9093")
         #expect(it["listeners"] == "PLAINTEXT://:9092,CONTROLLER://:9093")
     }
 
-    /// As in the image's own example of three combined nodes.
-    @Test func `of a cluster brings no setting of a single node`() throws {
+    /// The variables follow the apache/kafka image's example with three combined nodes.
+    @Test func `a container in a multi-node cluster gets no single-node defaults`() throws {
         let it = try properties([
             "KAFKA_NODE_ID": "2", "KAFKA_PROCESS_ROLES": "broker,controller",
             "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP":
@@ -84,7 +84,7 @@ struct ContainerEnvironmentTests {
         #expect(it["advertised.listeners"]?.hasPrefix("PLAINTEXT://kafka-2") == true)
     }
 
-    @Test func `of one role has the listeners of that role`() throws {
+    @Test func `a container with one role gets only the default listener of that role`() throws {
         let voters = "1@c1:9093,2@c2:9093,3@c3:9093"
         let controller = try properties([
             "KAFKA_PROCESS_ROLES": "controller", "KAFKA_CONTROLLER_QUORUM_VOTERS": voters,
@@ -98,8 +98,10 @@ struct ContainerEnvironmentTests {
         #expect(broker["listeners"] == "PLAINTEXT://:9092")
     }
 
-    /// Compose files for Kafka's image often say no more.
-    @Test func `of a named role has a broker listen where it is advertised`() throws {
+    /// Compose files for the apache/kafka image often set only the advertised listeners.
+    @Test func `listeners default to the advertised ports if a container sets process.roles`()
+        throws
+    {
         let map = "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT"
         let advertised = "PLAINTEXT://broker:29092,PLAINTEXT_HOST://localhost:9092"
         let broker = try properties([
@@ -116,17 +118,19 @@ struct ContainerEnvironmentTests {
             combined["listeners"]
                 == "PLAINTEXT://:29092,PLAINTEXT_HOST://:9092,CONTROLLER://:9093")
         #expect(combined["controller.quorum.voters"] == "1@localhost:9093")
-        // Behind `-p 29092:9092`.
+        // The advertised port is mapped with `-p 29092:9092`.
         let mapped = try properties(["KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:29092"])
         #expect(mapped["listeners"] == "PLAINTEXT://:9092,CONTROLLER://:9093")
     }
 
-    @Test func `has all defaults where the mounted file is blank`() throws {
+    @Test func `container defaults apply if the mounted properties file has no keys`() throws {
         let it = try properties([:], mounted: Properties(parsing: "\n# Nothing yet.\n"))
         #expect(try it == properties([:]))
     }
 
-    @Test func `goes before a mounted file, which goes before the defaults`() throws {
+    @Test func `environment variables override a mounted file, which disables container defaults`()
+        throws
+    {
         let mounted = try Properties(
             parsing: """
                 process.roles=broker,controller
@@ -142,7 +146,7 @@ struct ContainerEnvironmentTests {
         #expect(it["http.listener"] == nil && it["log.dirs"] == "/data")
     }
 
-    @Test func `can name the cluster`() throws {
+    @Test func `the cluster ID can be set by an environment variable`() throws {
         func clusterID(_ variables: [String: String]) throws -> String? {
             try ContainerEnvironment(variables, host: .example()).clusterID
         }
@@ -152,7 +156,7 @@ struct ContainerEnvironmentTests {
         #expect(ContainerStart.defaultClusterID == "5L6g3nShT-eMCtK--X86sw")
     }
 
-    @Test func `survives being written to a file`() throws {
+    @Test func `properties with special characters round-trip through the file format`() throws {
         var it = Properties()
         it["a key:with=all"] = "  C:\\dir\tand\nlines # no comment = : !"
         it["#plain"] = "größe"

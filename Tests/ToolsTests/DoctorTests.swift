@@ -6,7 +6,7 @@ import Testing
 @testable import Client
 @testable import Tools
 
-@Suite("The doctor")
+@Suite("Cluster checks of martlet doctor")
 struct DoctorTests {
     static func node(_ id: BrokerID, isFenced: Bool = false) -> NodeDescription {
         NodeDescription(
@@ -29,7 +29,7 @@ struct DoctorTests {
             observers: [], endpoints: [:])
     }
 
-    /// Three brokers in good health, with one topic of one partition.
+    /// Returns the facts of a healthy three-broker cluster with one single-partition topic, modified by `change`.
     static func facts(_ change: (inout ClusterFacts) -> Void = { _ in }) -> ClusterFacts {
         var facts = ClusterFacts(
             cluster: ClusterDescription(
@@ -56,7 +56,7 @@ struct DoctorTests {
             allowsUncleanElection: allowsUncleanElection)
     }
 
-    @Test func `says what it could not look at`() {
+    @Test func `doctor reports an error if it cannot list the topics`() {
         let blind = Self.facts {
             $0.topics = []
             $0.topicsFailure = .timedOut(
@@ -69,11 +69,11 @@ struct DoctorTests {
         Diagnosis.findings(facts).map { "\($0.severity.rawValue) \($0.check)" }
     }
 
-    @Test func `finds nothing in a healthy cluster`() {
+    @Test func `doctor reports nothing for a healthy cluster`() {
         #expect(checks(Self.facts()) == [])
     }
 
-    @Test func `tells which advertised addresses do not lead to their brokers`() {
+    @Test func `doctor reports advertised addresses that do not reach their brokers`() {
         let found = Diagnosis.listeners(
             Self.facts {
                 $0.reach = [1: .silent(reason: "refused"), 2: .otherCluster("x"), 3: .otherNode]
@@ -86,7 +86,7 @@ struct DoctorTests {
         #expect(found[1].evidence == "h:9092 belongs to cluster x, broker 2 to c")
     }
 
-    @Test func `tells a broker that is fenced`() {
+    @Test func `doctor reports a fenced broker`() {
         let facts = Self.facts { facts in
             facts.cluster = ClusterDescription(
                 clusterID: "c", controllerID: 1,
@@ -95,7 +95,7 @@ struct DoctorTests {
         #expect(checks(facts) == ["error fenced-broker"])
     }
 
-    @Test func `counts the voters that follow`() {
+    @Test func `doctor reports lagging voters, an even voter count and a lost quorum`() {
         let one = Self.facts { $0.quorum = .success(Self.quorum([100_000, 50_000, 99_950])) }
         #expect(checks(one) == ["error quorum-majority"])
         let five = [100_000, 50_000, 99_950, 99_950, 99_950].map { Timestamp($0) }
@@ -112,7 +112,7 @@ struct DoctorTests {
         #expect(checks(none) == ["error quorum-majority"])
     }
 
-    @Test func `says whom a partition without leader waits for`() {
+    @Test func `doctor names the broker that a leaderless partition is waiting for`() {
         let facts = Self.facts { facts in
             facts.cluster = ClusterDescription(
                 clusterID: "c", controllerID: 1, nodes: [Self.node(1), Self.node(2)])
@@ -126,7 +126,7 @@ struct DoctorTests {
             ).map(\.check) == ["leaderless"])
     }
 
-    @Test func `says why a replica is not in sync`() {
+    @Test func `doctor reports why a replica is out of sync`() {
         func causes(_ change: (inout ClusterFacts) -> Void) -> [String] {
             Diagnosis.underReplicated(
                 Self.facts {
@@ -174,13 +174,13 @@ struct DoctorTests {
         #expect(stuck == fenced, "it does not end while the new broker is away")
     }
 
-    @Test func `tells that writes are refused`() {
+    @Test func `doctor reports an error for a partition below min.insync.replicas`() {
         #expect(
             checks(Self.facts { $0.topics = [Self.topic(isr: [1])] })
                 == ["warning under-replicated", "warning under-replicated", "error below-min-isr"])
     }
 
-    @Test func `compares numbers of replicas with brokers`() {
+    @Test func `doctor checks replication factor and min ISR against the available replicas`() {
         let facts = Self.facts { facts in
             facts.numbers = [
                 .init(broker: 1, settings: ["default.replication.factor": 4]),
@@ -204,12 +204,12 @@ struct DoctorTests {
                 == ["warning min-insync-replicas"])
     }
 
-    @Test func `warns of topics whose elections may lose records`() {
+    @Test func `doctor warns about topics that allow unclean leader election`() {
         let facts = Self.facts { $0.topics = [Self.topic(allowsUncleanElection: true)] }
         #expect(checks(facts) == ["warning unclean-election"])
     }
 
-    @Test func `tells disks that are nearly full, and those that failed`() {
+    @Test func `doctor reports nearly full disks and failed log directories`() {
         func directory(_ usable: Int64, _ error: ErrorCode = .none) -> LogDirectoryDescription {
             LogDirectoryDescription(
                 path: "/d", error: error, totalBytes: 1000, usableBytes: usable, replicas: [])
@@ -225,14 +225,14 @@ struct DoctorTests {
             checks(facts) == ["warning disk-space", "error disk-space", "error failed-directory"])
     }
 
-    @Test func `compares clocks`() {
+    @Test func `doctor warns about clock skew`() {
         #expect(checks(Self.facts { $0.now = 110_000 }) == ["warning clock-skew"])
         let ahead = Self.facts { $0.newestTimes = [(TopicPartition("t", 0), 200_000)] }
         #expect(checks(ahead) == ["warning clock-skew"])
     }
 }
 
-@Suite("The doctor's report")
+@Suite("Report of martlet doctor")
 struct DoctorReportTests {
     let warning = Finding(.warning, "a", "What.", evidence: "seen", remedy: "do")
     let error = Finding(.error, "b", "Worse.", evidence: "\"seen\"", remedy: "do")
@@ -242,14 +242,14 @@ struct DoctorReportTests {
         DoctorReport(findings: findings, examined: [("brokers", 3)])
     }
 
-    @Test func `ends with a code that tells the worst`() {
+    @Test func `the doctor exit code reflects the most severe finding`() {
         #expect(report().exitCode == 0)
         #expect(report(note).exitCode == 0)
         #expect(report(note, warning).exitCode == 2)
         #expect(report(warning, error).exitCode == 3)
     }
 
-    @Test func `is read by people, the worst first`() {
+    @Test func `the text report lists the most severe finding first`() {
         #expect(
             report(warning, error).lines == [
                 "error: Worse. [b]", "    evidence: \"seen\"", "    remedy:   do",
@@ -258,7 +258,7 @@ struct DoctorReportTests {
             ])
     }
 
-    @Test func `is read by scripts`() {
+    @Test func `the JSON report contains the examined counts and the findings`() {
         #expect(
             report(error).json
                 == #"{"examined":{"brokers":3},"findings":[{"severity":"error","check":"b","#
@@ -266,7 +266,7 @@ struct DoctorReportTests {
     }
 }
 
-@Suite("The doctor before a start")
+@Suite("Node configuration checks of martlet doctor")
 struct NodeDiagnosisTests {
     func node(_ lines: String...) throws -> NodeConfiguration {
         let common = [
@@ -277,7 +277,9 @@ struct NodeDiagnosisTests {
         return try NodeConfiguration.parse(try Properties(parsing: text), hostName: "here")
     }
 
-    @Test func `finds an address that leads others to themselves`() throws {
+    @Test func `doctor reports a node that advertises localhost but listens on all interfaces`()
+        throws
+    {
         let open = try node(
             "listeners=PLAINTEXT://:9092,CONTROLLER://:9093",
             "advertised.listeners=PLAINTEXT://localhost:9092",
@@ -294,7 +296,7 @@ struct NodeDiagnosisTests {
         #expect(NodeDiagnosis.advertised(local) == [])
     }
 
-    @Test func `finds numbers that do not go together`() throws {
+    @Test func `doctor reports an even voter count and inconsistent replication settings`() throws {
         let even = try node(
             "listeners=PLAINTEXT://:9092,CONTROLLER://:9093",
             "controller.quorum.voters=1@a:9093,2@b:9093", "min.insync.replicas=2",

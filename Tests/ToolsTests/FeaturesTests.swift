@@ -22,7 +22,7 @@ struct FeaturesTests {
         }
     }
 
-    @Test func `describes levels as Kafka does`() {
+    @Test func `features describe prints feature levels in Kafka's format`() {
         let versions = NodeApiVersions(
             entries: [],
             supportedFeatures: [
@@ -40,7 +40,7 @@ struct FeaturesTests {
             ])
     }
 
-    @Test func `reads what is wanted`() throws {
+    @Test func `upgrade, downgrade and disable arguments are parsed into feature updates`() throws {
         #expect(
             try Features.updates(
                 .upgrade, arguments("upgrade", "--feature", "x=2", "--metadata", "4.0-IV1"))
@@ -61,7 +61,8 @@ struct FeaturesTests {
         #expect(down.contains(FeatureUpdate(elr, to: 0, .safeDowngrade)))
     }
 
-    @Test func `refuses what is not clear`() throws {
+    @Test func `missing, duplicate, conflicting and unknown feature arguments are rejected`() throws
+    {
         #expect(
             refusal { _ = try Features.updates(.upgrade, arguments("upgrade")) }
                 == "You must specify at least one feature to upgrade")
@@ -81,7 +82,8 @@ struct FeaturesTests {
             }?.hasPrefix("Unknown metadata.version '9.9'. Supported") == true)
     }
 
-    @Test func `maps a release to its levels`() throws {
+    @Test func `version-mapping and feature-dependencies print the expected feature levels`() throws
+    {
         #expect(
             try Storage.versionMapping(arguments("version-mapping", "--release-version", "3.9"))
                 == ["metadata.version=21 (3.9-IV0)", "kraft.version=1"])

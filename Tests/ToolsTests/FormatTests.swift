@@ -4,9 +4,9 @@ import Wire
 
 @testable import Tools
 
-@Suite("Formats")
+@Suite("Output formatting")
 struct FormatTests {
-    @Test func `print numbers with a fixed number of digits`() {
+    @Test func `numbers are formatted with a fixed number of decimals`() {
         #expect(Format.fixed(1.005, 1) == "1.0")
         #expect(Format.fixed(2.25, 1) == "2.3")
         #expect(Format.fixed(0.05, 2) == "0.05")
@@ -15,17 +15,17 @@ struct FormatTests {
         #expect(Format.fixed(.nan, 2) == "NaN")
     }
 
-    @Test func `pad columns to the widest cell and end each with a tab`() {
+    @Test func `table columns are padded to the widest cell and end with a tab`() {
         #expect(Format.tabbed([["a", "bb"], ["ccc", "d"]]) == ["a  \tbb\t", "ccc\td \t"])
     }
 
-    @Test func `print times as the performance tools do`() {
+    @Test func `timestamps are formatted as in Kafka's performance tools`() {
         #expect(TimeText.render(.init(0)) == "1970-01-01 00:00:00:000")
         #expect(TimeText.render(.init(1_795_257_468_931)) == "2026-11-21 10:37:48:931")
         #expect(TimeText.render(.init(951_782_400_007)) == "2000-02-29 00:00:00:007")
     }
 
-    @Test func `find percentiles in fixed memory`() {
+    @Test func `the latency histogram computes percentiles and caps values at its limit`() {
         var latency = LatencyHistogram()
         for milliseconds in 1...100 { latency.add(Double(milliseconds)) }
         #expect(latency.percentile(0.5) == 50)
@@ -35,7 +35,7 @@ struct FormatTests {
         #expect(latency.percentile(1) == LatencyHistogram.limit)
     }
 
-    @Test func `total a producer's run in one line`() {
+    @Test func `the producer performance summary is one line with throughput and latencies`() {
         var latency = LatencyHistogram()
         latency.add(2, times: 1_000)
         #expect(
@@ -45,9 +45,9 @@ struct FormatTests {
     }
 }
 
-@Suite("JSON")
+@Suite("JSON parsing")
 struct JSONValueTests {
-    @Test func `is read as a value`() throws {
+    @Test func `a JSON document is parsed into nested values`() throws {
         let json = try JSONValue(
             parsing: #"{"partitions":[{"topic":"t\u00e4\n","partition":3}],"version":1, "x":null}"#)
         #expect(json["partitions"]?.array?.first?["topic"]?.string == "tä\n")
@@ -56,11 +56,11 @@ struct JSONValueTests {
     }
 
     @Test(arguments: ["", "{", "[1,]", "{\"a\"}", "nul", "1 2", "\"\\q\"", "\"abc", "{1:2}"])
-    func `is refused if it is not`(_ text: String) {
+    func `malformed JSON is rejected`(_ text: String) {
         #expect(throws: JSONValue.ParseError.self) { try JSONValue(parsing: text) }
     }
 
-    @Test func `is refused if it is too deep`() {
+    @Test func `JSON that is nested too deeply is rejected`() {
         let text = String(repeating: "[", count: 100_000)
         #expect(throws: JSONValue.ParseError.self) { try JSONValue(parsing: text) }
     }

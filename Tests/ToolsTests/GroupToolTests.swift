@@ -8,7 +8,7 @@ import Wire
 @testable import Client
 @testable import Tools
 
-@Suite("The tools for groups")
+@Suite("Consumer group tools")
 struct GroupToolTests {
     static let coordinator = NodeDescription(
         id: 2, address: ServerAddress(host: "h", port: 9092), rack: nil, isFenced: false)
@@ -26,7 +26,7 @@ struct GroupToolTests {
             target: owned, isUpgraded: nil)
     }
 
-    @Test func `list groups as Kafka does`() {
+    @Test func `groups are listed in Kafka's format`() {
         let groups = [
             GroupListing(id: "a", protocolType: "consumer", state: "Stable", type: "Classic"),
             GroupListing(id: "b", protocolType: "", state: "Empty", type: ""),
@@ -45,7 +45,7 @@ struct GroupToolTests {
             ])
     }
 
-    @Test func `show why a group rebalanced`() {
+    @Test func `the group history shows the cause of each rebalance`() {
         var group = Self.group([])
         group.history = [
             GroupRebalance(
@@ -62,7 +62,7 @@ struct GroupToolTests {
             ])
     }
 
-    @Test func `show offsets and lag as Kafka does`() {
+    @Test func `committed offsets and lag are printed in Kafka's format`() {
         var row = GroupReport.OffsetRow(
             group: "billing", partition: TopicPartition("orders", 3),
             committed: CommittedOffset(7, leaderEpoch: 2), logEndOffset: 10, consumerID: "m",
@@ -75,7 +75,7 @@ struct GroupToolTests {
                 "billing         orders          3          7               10              "
                     + "3               m               /127.0.0.1      c",
             ])
-        // Any number can be committed.
+        // A client can commit any offset, including a negative one.
         row.committed = CommittedOffset(Offset(.min), leaderEpoch: 2)
         #expect(row.lag == 10)
         row.lagTime = 42
@@ -85,7 +85,7 @@ struct GroupToolTests {
         #expect(extended[1].hasSuffix("c               42"))
     }
 
-    @Test func `show a dash for what is not known`() {
+    @Test func `unknown values in the offsets table are printed as a dash`() {
         let row = GroupReport.OffsetRow(group: "g", partition: TopicPartition("t", 0))
         let line = GroupReport.offsets([row], verbose: false, lagTime: false)[1]
         #expect(
@@ -94,7 +94,7 @@ struct GroupToolTests {
             ])
     }
 
-    @Test func `show members and the group's state as Kafka does`() {
+    @Test func `consumer group members and state are printed in Kafka's format`() {
         let group = Self.group([
             Self.member(
                 "m-1", [TopicPartition("u", 2), TopicPartition("t", 1), TopicPartition("t", 0)])
@@ -117,7 +117,7 @@ struct GroupToolTests {
         #expect(state[1].contains("h:9092  (2)"))
     }
 
-    @Test func `tell on the right stream why there is no table, or a preliminary one`() {
+    @Test func `notices about empty or rebalancing groups go to stderr, dead groups to stdout`() {
         #expect(GroupReport.notice(of: "g", state: "Stable") == nil)
         #expect(GroupReport.notice(of: "g", state: "Dead")?.isError == false)
         #expect(
@@ -128,7 +128,7 @@ struct GroupToolTests {
                 == .init(text: "\nWarning: Consumer group 'g' is rebalancing.", isError: true))
     }
 
-    @Test func `read back the csv that they write`() throws {
+    @Test func `an exported offset reset plan can be read back from CSV`() throws {
         let plan: OffsetResetter.Plan = [
             ("g", TopicPartition("t", 0), 5), ("h, \"i\"", TopicPartition("u", 1), 9),
         ]
@@ -148,7 +148,7 @@ struct GroupToolTests {
         }
     }
 
-    @Test func `understand times and lengths of time as Java's tools do`() {
+    @Test func `ISO 8601 timestamps and durations are parsed as in Kafka's tools`() {
         #expect(TimeText.parse("1970-01-02T00:00:00.001") == Timestamp(86_400_001))
         #expect(TimeText.parse("2026-11-21T10:15:30.123Z") == Timestamp(1_795_256_130_123))
         #expect(TimeText.parse("1970-01-01T01:00:00.000+01:00") == Timestamp(0))
@@ -164,7 +164,7 @@ struct GroupToolTests {
         }
     }
 
-    @Test func `take properties of a group by Kafka's names`() throws {
+    @Test func `consumer group settings are read from Kafka's property names`() throws {
         var properties = Properties()
         for setting in [
             "group.protocol=CONSUMER", "enable.auto.commit=false", "group.instance.id=i",
@@ -188,15 +188,16 @@ struct GroupToolTests {
     }
 
     @Test(arguments: ["classic", "Classic", "consumer"])
-    func `name a group's type as Kafka's tools do, whatever the case the broker told`(told: String)
-    {
+    func `the group type is capitalized as in Kafka's tools, whatever the broker sends`(
+        told: String
+    ) {
         let type = Admin.groupTypeName(told)
         #expect(["Classic", "Consumer"].contains(type))
         let group = GroupListing(id: "g", protocolType: "consumer", state: "Empty", type: type)
         #expect(Groups.isOfConsumers(group))
     }
 
-    @Test func `take a flag's value or none`() throws {
+    @Test func `an option with an optional value is accepted with and without one`() throws {
         let flags = [Flag("state", .optional("states"), ""), Flag("list", "")]
         #expect(try Arguments(["--state", "--list"], flags: flags).value("state") == nil)
         #expect(try Arguments(["--list", "--state"], flags: flags).has("state"))

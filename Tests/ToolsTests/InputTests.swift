@@ -6,7 +6,7 @@ import Testing
 
 @testable import Tools
 
-@Suite("A tool's input")
+@Suite("Parsing of tool input")
 struct InputTests {
     func records(
         _ text: String, inPiecesOf size: Int = 3, _ change: (inout LineFormat) -> Void = { _ in }
@@ -25,12 +25,14 @@ struct InputTests {
     }
 
     @Test(arguments: [1, 2, 3, 100])
-    func `is cut into lines wherever it is read`(_ size: Int) throws {
+    func `console producer input is split into lines regardless of the read size`(_ size: Int)
+        throws
+    {
         let found = try records("one\ntwo\r\n\nlast", inPiecesOf: size)
         #expect(found.map { $0.value?.utf8 } == ["one", "two", "", "last"])
     }
 
-    @Test func `holds headers, key and value in this order`() throws {
+    @Test func `an input line is parsed as headers, key and value in that order`() throws {
         let found = try records("a:1,b:2\tk\tv\tw") {
             $0.parsesKey = true
             $0.parsesHeaders = true
@@ -41,7 +43,7 @@ struct InputTests {
         #expect(found[0].value?.utf8 == "v\tw")
     }
 
-    @Test func `is refused with its line if a separator is missing`() {
+    @Test func `a line without a key separator is rejected with its line number`() {
         do {
             _ = try records("a\tb\nnokey\n") { $0.parsesKey = true }
             Issue.record("a line without a key must be refused")
@@ -52,7 +54,7 @@ struct InputTests {
         }
     }
 
-    @Test func `counts up to a line that is refused`() throws {
+    @Test func `the records before a rejected input line are kept`() throws {
         var format = LineFormat()
         format.parsesKey = true
         var reader = LineReader(format, topic: "t")
@@ -63,7 +65,7 @@ struct InputTests {
         #expect(found.map { $0.key?.utf8 } == ["a", "b"])
     }
 
-    @Test func `has headers that part as Java's do`() throws {
+    @Test func `record headers are split as in Kafka's console producer`() throws {
         func headers(
             _ text: String, ignoringErrors: Bool = false
         ) throws -> [String] {
@@ -82,7 +84,9 @@ struct InputTests {
         }
     }
 
-    @Test func `is read as its properties say, in whatever case`() throws {
+    @Test func `reader properties configure the line format, with case-insensitive booleans`()
+        throws
+    {
         func format(_ settings: String...) throws -> LineFormat {
             try LineFormat(
                 Arguments(
@@ -97,7 +101,7 @@ struct InputTests {
         #expect(throws: ToolFailure.self) { try format("null.marker=:") }
     }
 
-    @Test func `may go without separators, and may hold null`() throws {
+    @Test func `ignore.error allows a missing separator and null.marker yields null`() throws {
         let found = try records("nokey\nk\tNULL\n") {
             $0.parsesKey = true
             $0.ignoresErrors = true
@@ -107,7 +111,7 @@ struct InputTests {
         #expect(found.map { $0.value?.utf8 } == ["nokey", nil])
     }
 
-    @Test func `changes configs, with commas inside brackets`() throws {
+    @Test func `added configs may contain commas inside brackets`() throws {
         #expect(
             try Configs.additions("a=1,b=[x,y], c = 3") == [
                 .set("a", "1"), .set("b", "x,y"), .set("c", " 3"),
@@ -115,7 +119,9 @@ struct InputTests {
         #expect(throws: ToolFailure.self) { try Configs.additions("a") }
     }
 
-    @Test func `names only rules that a producer or consumer needs`() throws {
+    @Test func `the producer and consumer ACL options cover only the resources that role needs`()
+        throws
+    {
         func parts(_ line: String) throws -> [String] {
             let words = line.split(separator: " ").map(String.init)
             let arguments = try Arguments(
@@ -124,7 +130,7 @@ struct InputTests {
                 "\(part.resource.name) \(part.filters.map(\.operation.text))"
             }
         }
-        // Rules about the group are others'.
+        // `--producer` does not affect the group's ACLs.
         #expect(
             try parts("--producer --topic t --group g") == [#"t ["WRITE", "DESCRIBE", "CREATE"]"#])
         #expect(
@@ -138,7 +144,7 @@ struct InputTests {
         }
     }
 
-    @Test func `chooses partitions`() throws {
+    @Test func `get-offsets filters partitions by topic pattern and partition range`() throws {
         func filter(_ words: String...) throws -> PartitionFilter {
             try PartitionFilter(Arguments(words, flags: GetOffsets.flags))
         }
@@ -155,7 +161,7 @@ struct InputTests {
         )
     }
 
-    @Test func `places replicas`() throws {
+    @Test func `a replica assignment is parsed and an invalid one is rejected`() throws {
         #expect(
             try TopicChange.assignment("0:1,1:2").map { $0.map(\.rawValue) } == [[0, 1], [1, 2]])
         for bad in ["0:0", "0:1,2", "a", "", "0:-1"] {
@@ -163,7 +169,7 @@ struct InputTests {
         }
     }
 
-    @Test func `matches topics by whole name`() throws {
+    @Test func `a topic pattern must match the whole topic name`() throws {
         let pattern = try TopicPattern("ord.*, pay")
         #expect(pattern.matches("orders") && pattern.matches("pay"))
         #expect(!pattern.matches("payments"))
@@ -171,7 +177,7 @@ struct InputTests {
         #expect(throws: ToolFailure.self) { try TopicPattern("(") }
     }
 
-    @Test func `names the first controllers`() throws {
+    @Test func `the initial controllers list is parsed and invalid entries are rejected`() throws {
         let id = UUID(high: 5, low: 900).description
         let found = try Storage.controllers("2@b:9093:\(id), 1@[::1]:9093:\(id)")
         #expect(found.map(\.id.rawValue) == [1, 2])
@@ -181,7 +187,7 @@ struct InputTests {
         }
     }
 
-    @Test func `has no level of the quorum that the voters contradict`() throws {
+    @Test func `a kraft.version that contradicts the voter configuration is rejected`() throws {
         func check(_ words: String..., hasStaticVoters: Bool = false) throws {
             try Storage.checkQuorumLevel(
                 Arguments(words, flags: Storage.flags, positionalsMax: 1),
@@ -196,7 +202,7 @@ struct InputTests {
         #expect(throws: ToolFailure.self) { try check(dynamic1) }
     }
 
-    @Test func `names levels and releases`() throws {
+    @Test func `release names map to metadata.version levels and back`() throws {
         #expect(MetadataVersionName.level("4.3-IV0") == 30)
         #expect(MetadataVersionName.level("4.0") == 25)
         #expect(MetadataVersionName.level("4.0.1") == 25)

@@ -7,7 +7,7 @@ import Testing
 @testable import Telemetry
 @testable import Tools
 
-@Suite("Metrics as Kafka's MBeans")
+@Suite("Mapping of metrics to Kafka MBeans")
 struct JmxTests {
     static func page(_ text: String, at seconds: Int64 = 0) -> MetricsPage {
         MetricsPage(
@@ -24,7 +24,7 @@ struct JmxTests {
         Dictionary(uniqueKeysWithValues: beans.attributes.map { ("\($0)", $1) })
     }
 
-    @Test func `have the names and attributes of Kafka's`() {
+    @Test func `metrics map to Kafka's MBean names and attributes`() {
         let found = Self.beans(
             """
             # TYPE kafka_server_replicamanager_underreplicatedpartitions gauge
@@ -56,7 +56,7 @@ struct JmxTests {
             ])
     }
 
-    @Test func `add topics up, as Kafka does`() throws {
+    @Test func `per-topic meters are summed into an all-topics MBean, as in Kafka`() throws {
         let found = Self.beans(
             """
             kafka_server_brokertopicmetrics_messagesin_total{topic="a"} 4
@@ -72,7 +72,7 @@ struct JmxTests {
             ])
     }
 
-    @Test func `have percentiles and a mean of what was timed`() {
+    @Test func `timer MBeans have percentile and mean attributes`() {
         let found = Self.beans(
             """
             kafka_log_logflushstats_logflushrateandtimems{quantile="0.5"} 2.5
@@ -96,7 +96,7 @@ struct JmxTests {
             ])
     }
 
-    @Test func `have rates of the minutes that were watched`() throws {
+    @Test func `meter rates are computed from the samples taken so far`() throws {
         var history = RateHistory()
         func rates(_ count: Int, at seconds: Int64) -> [String?] {
             let text = "kafka_server_replicamanager_isrshrinks_total \(count)"
@@ -106,11 +106,11 @@ struct JmxTests {
         }
         #expect(rates(10, at: 0) == [nil, nil])
         #expect(rates(16, at: 2) == ["3.0", "3.0"])
-        // Of 62 seconds the last 60 count, as far as they were looked at.
+        // The one-minute rate uses only the samples from the last 60 of the 62 seconds.
         #expect(rates(16, at: 62) == ["0.0", "0.0967741935483871"])
     }
 
-    @Test func `are remembered for a quarter of an hour, at most every few seconds`() {
+    @Test func `the rate history covers 15 minutes with a bounded number of samples`() {
         var history = RateHistory()
         let bean = BeanName("d", [])
         for second in 0..<4_000 {
@@ -121,10 +121,10 @@ struct JmxTests {
         #expect(history.rate(of: bean, over: .seconds(60)) == 1)
     }
 
-    /// What no attribute of Kafka's stands for: it has an average of the last windows there.
+    /// Metrics with no matching MBean attribute. Kafka exposes an average over recent windows instead.
     private static let withoutBean: Set = ["kafka_server_sharecoordinatormetrics_write_latency_ms"]
 
-    @Test func `are there for every metric with a name of Kafka's`() {
+    @Test func `every metric with a Kafka name maps to an MBean`() {
         for metric in Catalogue.all where metric.name.hasPrefix("kafka_") {
             let value: MetricSample.Value
             switch metric.kind {
@@ -140,7 +140,7 @@ struct JmxTests {
     }
 }
 
-@Suite("The name of an MBean")
+@Suite("MBean names")
 struct BeanNameTests {
     static let bean = BeanName(
         "kafka.log",
@@ -160,11 +160,13 @@ struct BeanNameTests {
             ("kafka.server:*", false), ("kafka.log:type=log,*", false),
             ("kafka.log:type=Log,dir=*,*", false),
         ])
-    func `is matched as Java's are`(_ pattern: String, _ isMatch: Bool) throws {
+    func `MBean name patterns match as Java's ObjectName patterns do`(
+        _ pattern: String, _ isMatch: Bool
+    ) throws {
         #expect(try BeanName(parsing: pattern).matches(Self.bean) == isMatch)
     }
 
-    @Test func `may hold commas in quotes`() throws {
+    @Test func `a quoted value in an MBean name may contain commas`() throws {
         let name = try BeanName(parsing: "d:dir=\"/a,b\\\"=\",name=x")
         #expect(name.properties.map(\.value) == ["\"/a,b\\\"=\"", "x"])
         #expect(name.description == "d:dir=\"/a,b\\\"=\",name=x")
@@ -173,12 +175,12 @@ struct BeanNameTests {
     }
 
     @Test(arguments: ["kafka.log", "kafka.log:", "d:type", "d:=x", "d:a=", "d:a=1,a=2", "d:a=1,"])
-    func `is refused where it is none`(_ text: String) {
+    func `a malformed MBean name is rejected`(_ text: String) {
         #expect(throws: ToolFailure.self) { try BeanName(parsing: text) }
     }
 }
 
-@Suite("What kafka-jmx prints")
+@Suite("The jmx tool")
 struct BeanReportTests {
     private static let text = """
         kafka_server_replicamanager_leadercount 3
@@ -193,7 +195,7 @@ struct BeanReportTests {
         return try report.lines(report.keys(of: beans), beans, page.wallTime)
     }
 
-    @Test func `is laid out as Kafka's`() throws {
+    @Test func `the jmx tool prints each report format as Kafka's does`() throws {
         let name = "kafka.server:type=ReplicaManager,name="
         #expect(try lines() == ["1000000,3,52"])
         #expect(
@@ -212,7 +214,7 @@ struct BeanReportTests {
         #expect(try lines("--attributes", "Count") == ["1000000"])
     }
 
-    @Test func `comes from where metrics are served`() throws {
+    @Test func `the metrics address must be an HTTP URL with a port`() throws {
         #expect(try MetricsAddress("http://h:1").description == "http://h:1/metrics")
         #expect(try MetricsAddress("http://[::1]:9644/metrics").server.host == "::1")
         for text in [
@@ -224,7 +226,7 @@ struct BeanReportTests {
         }
     }
 
-    @Test func `is the body of an answer`() throws {
+    @Test func `the metrics reader returns the HTTP body and rejects bad responses`() throws {
         func body(_ text: String) throws(MetricsReader.Failure) -> String {
             try MetricsReader.body(of: Array(text.utf8))
         }
@@ -246,7 +248,7 @@ struct BeanReportTests {
     }
 }
 
-@Suite("A pattern for dates")
+@Suite("Date patterns")
 struct DatePatternTests {
     @Test(
         arguments: [
@@ -256,11 +258,13 @@ struct DatePatternTests {
             ("D u F", "305 7 1"),
             ("yyyy-MM-dd'T'HH:mm:ssX 'o''clock' z Z", "2026-11-01T00:05:09Z o'clock UTC +0000"),
         ])
-    func `is read as Java reads it`(_ pattern: String, _ text: String) throws {
+    func `a date pattern is rendered as Java's SimpleDateFormat renders it`(
+        _ pattern: String, _ text: String
+    ) throws {
         #expect(try DatePattern(pattern).render(Timestamp(1_793_491_509_007)) == text)
     }
 
-    @Test func `is left out where Kafka's performance tools have their own`() throws {
+    @Test func `without a date pattern, the format of Kafka's performance tools is used`() throws {
         let begin = Timestamp(1_793_491_509_007)
         let none: DatePattern? = nil
         #expect(none.render(begin) == "2026-11-01 00:05:09:007")
@@ -271,7 +275,7 @@ struct DatePatternTests {
     }
 
     @Test(arguments: ["YYYY", "yyyy 'of", "b"])
-    func `is refused where it is none`(_ pattern: String) {
+    func `an invalid or unsupported date pattern is rejected`(_ pattern: String) {
         #expect(throws: ToolFailure.self) { try DatePattern(pattern) }
     }
 }

@@ -19,7 +19,7 @@ struct LogDirsTests {
             replicas: []),
     ]
 
-    @Test func `writes one line as Kafka's does`() {
+    @Test func `log-dirs prints one line of JSON in Kafka's format`() {
         #expect(
             LogDirs.json([(1, directories)], topics: [])
                 == #"{"version":1,"brokers":[{"broker":1,"logDirs":[{"logDir":"/d/\"one\"","error":null,"#
@@ -29,13 +29,13 @@ struct LogDirsTests {
         )
     }
 
-    @Test func `shows the topics asked for only`() {
+    @Test func `log-dirs shows only the requested topics`() {
         let shown = LogDirs.json([(1, directories)], topics: ["u"])
         #expect(shown.contains("u-3"))
         #expect(!shown.contains("t-0"))
     }
 
-    @Test func `takes brokers in any order, each once`() throws {
+    @Test func `the broker list is sorted and deduplicated, and invalid IDs are rejected`() throws {
         #expect(try LogDirs.brokers("3,1,3", of: "broker-list") == [1, 3])
         #expect(try LogDirs.brokers(nil, of: "broker-list") == [])
         for wrong in ["x", "-1", "1;2"] {

@@ -11,7 +11,7 @@ import Testing
 struct MetadataShellTests {
     static let topicID = UUID(high: 0, low: 1)
 
-    /// A topic of eleven partitions, a setting and a credential.
+    /// Returns a metadata tree with a topic of eleven partitions, a topic config and a SCRAM credential.
     static func tree() throws -> MetadataTree {
         var image = MetadataImage()
         var version = FeatureLevelRecord()
@@ -51,7 +51,7 @@ struct MetadataShellTests {
 
     func session() throws -> ShellSession { ShellSession(try Self.tree()) }
 
-    @Test func `shows the metadata as directories and files`() throws {
+    @Test func `the metadata shell shows the metadata as directories and files`() throws {
         var it = try session()
         #expect(it.run("ls /").lines == ["image", "local"])
         #expect(it.run("cat /image/features/metadata.version").lines == ["30 (4.3-IV0)"])
@@ -66,7 +66,7 @@ struct MetadataShellTests {
         #expect(it.run("ls /image/acls").lines == [])
     }
 
-    @Test func `hides what is secret`() throws {
+    @Test func `the metadata shell hides SCRAM keys`() throws {
         var it = try session()
         #expect(
             it.run("tree /image/scram").lines == [
@@ -74,7 +74,7 @@ struct MetadataShellTests {
             ])
     }
 
-    @Test func `goes from directory to directory`() throws {
+    @Test func `cd resolves relative paths and rejects missing directories`() throws {
         var it = try session()
         #expect(it.run("pwd").lines == ["/"])
         #expect(it.run("cd image/topics/byName/orders").lines == [])
@@ -86,7 +86,7 @@ struct MetadataShellTests {
         #expect(it.run("pwd").lines == ["/"])
     }
 
-    @Test func `takes patterns`() throws {
+    @Test func `metadata shell paths may contain glob patterns`() throws {
         var it = try session()
         #expect(it.run("cat /image/topics/*/orders/nam?").lines == ["orders"])
         #expect(it.run("find /image/topics/byName/orders/1*").lines.count == 2)
@@ -102,14 +102,14 @@ struct MetadataShellTests {
         "cat", "cat /image", "cat nowhere", "ls nowhere", "find nowhere", "fly", "man", "man fly",
         "history x", "cd a b",
     ])
-    func `says what cannot be done`(_ line: String) throws {
+    func `an invalid shell command fails with a one-line error`(_ line: String) throws {
         var it = try session()
         let answer = it.run(line)
         #expect(answer.isFailure)
         #expect(answer.lines.count == 1)
     }
 
-    @Test func `remembers lines, and ends`() throws {
+    @Test func `the metadata shell supports history, exit, help and man`() throws {
         var it = try session()
         _ = it.run("pwd")
         _ = it.run("  ")
@@ -120,7 +120,7 @@ struct MetadataShellTests {
         #expect(it.run("man ls").lines.first == "usage: ls [PATH...]")
     }
 
-    @Test func `completes commands and paths`() throws {
+    @Test func `the metadata shell completes commands and paths`() throws {
         var it = try session()
         #expect(it.completions(of: "h") == ["help ", "history "])
         #expect(it.completions(of: "cat /im") == ["cat /image/"])
@@ -134,9 +134,9 @@ struct MetadataShellTests {
     }
 }
 
-@Suite("A line that is typed")
+@Suite("Line editor")
 struct LineEditorTests {
-    /// Types text and keys; answers with the last event.
+    /// Feeds text and control keys to `editor` and returns the last event.
     @discardableResult
     func type(
         _ text: String, _ editor: inout LineEditor, _ completions: [String] = []
@@ -148,7 +148,7 @@ struct LineEditorTests {
         return last
     }
 
-    @Test func `is edited anywhere`() {
+    @Test func `the line editor inserts and deletes at the cursor`() {
         var it = LineEditor()
         type("cat x", &it)
         type("\u{1b}[D\u{7f}\u{1b}[Dé", &it)
@@ -161,7 +161,7 @@ struct LineEditorTests {
         #expect(it.line == "")
     }
 
-    @Test func `loses words and halves on request`() {
+    @Test func `the line editor handles Ctrl-W, Ctrl-U, Ctrl-C and Ctrl-D`() {
         var it = LineEditor()
         type("one two  \u{17}", &it)
         #expect(it.line == "one ")
@@ -171,7 +171,7 @@ struct LineEditorTests {
         #expect(type("\u{4}", &it) == .ended)
     }
 
-    @Test func `may be an earlier one`() {
+    @Test func `the arrow keys move through the command history`() {
         var it = LineEditor(history: ["first", "second"])
         type("new\u{1b}[A\u{1b}[A\u{1b}[A", &it)
         #expect(it.line == "first")
@@ -179,7 +179,7 @@ struct LineEditorTests {
         #expect(it.line == "new")
     }
 
-    @Test func `grows by what all completions share`() {
+    @Test func `Tab extends the line to the common prefix and then lists the completions`() {
         var it = LineEditor()
         let found = ["ls byId/", "ls byName/"]
         #expect(type("ls \t", &it, found) == .changed)
@@ -188,7 +188,7 @@ struct LineEditorTests {
         #expect(type("\t", &it) == nil)
     }
 
-    @Test func `survives any bytes, and has a limit`() {
+    @Test func `the line editor tolerates random bytes and limits the line length`() {
         var it = LineEditor()
         var random = PRNG(seed: 5)
         for _ in 0..<20_000 {

@@ -8,7 +8,7 @@ import Wire
 @testable import Client
 @testable import Tools
 
-@Suite("A tool's output")
+@Suite("Tool output")
 struct OutputTests {
     static let topic = TopicDescription(
         name: "orders", id: TopicID(UUID(high: 0, low: 1)), isInternal: false,
@@ -19,7 +19,7 @@ struct OutputTests {
                 offlineReplicas: [])
         ])
 
-    @Test func `describes a topic as Kafka does`() {
+    @Test func `a topic is described in Kafka's format`() {
         let entry = ConfigEntry(
             name: "min.insync.replicas", value: "2", source: .staticBroker, isSensitive: false,
             isReadOnly: false, synonyms: [])
@@ -33,7 +33,7 @@ struct OutputTests {
                 + "\tLastKnownElr: ")
     }
 
-    @Test func `describes a partition without leader as Kafka does`() {
+    @Test func `a leaderless partition is described in Kafka's format`() {
         let lost = PartitionDescription(
             partition: 4, leader: .none, leaderEpoch: 5, replicas: [2], inSyncReplicas: [],
             eligibleLeaders: nil, lastKnownEligibleLeaders: [2], offlineReplicas: [2])
@@ -43,7 +43,9 @@ struct OutputTests {
                 + "\tLastKnownElr: 2")
     }
 
-    @Test func `tells a partition that moves from one that lags`() throws {
+    @Test func `a replica that a reassignment is adding is not reported as under-replicated`()
+        throws
+    {
         let partition = PartitionDescription(
             partition: 0, leader: 1, leaderEpoch: 5, replicas: [3, 1, 2], inSyncReplicas: [1, 2],
             eligibleLeaders: nil, lastKnownEligibleLeaders: nil, offlineReplicas: [])
@@ -63,7 +65,7 @@ struct OutputTests {
         #expect(lagging.isWanted(partition, nil, minInSync: 1))
     }
 
-    @Test func `finds too few in sync where nobody leads`() throws {
+    @Test func `a leaderless partition is reported as under min ISR`() throws {
         let lost = PartitionDescription(
             partition: 0, leader: .none, leaderEpoch: 5, replicas: [1], inSyncReplicas: [1],
             eligibleLeaders: nil, lastKnownEligibleLeaders: nil, offlineReplicas: [1])
@@ -87,7 +89,7 @@ struct OutputTests {
         observers: [replica(9, 90, 4_000)],
         endpoints: [1: [Endpoint(listener: "CONTROLLER", host: "h", port: 9093)]])
 
-    @Test func `describes the quorum's status as Kafka does`() {
+    @Test func `the quorum status is printed in Kafka's format`() {
         #expect(
             MetadataQuorum.status(Self.quorum, clusterID: "abc") == [
                 "ClusterId:              abc",
@@ -103,7 +105,7 @@ struct OutputTests {
             ])
     }
 
-    @Test func `describes the quorum's replication as Kafka does`() {
+    @Test func `the quorum replication table is printed in Kafka's format`() {
         let lines = MetadataQuorum.replication(Self.quorum, now: 5_100, isHuman: true)
         #expect(lines.count == 4)
         #expect(
@@ -116,7 +118,7 @@ struct OutputTests {
         #expect(lines[3].hasSuffix("Observer\t"))
     }
 
-    @Test func `lists versions as Kafka does`() {
+    @Test func `API versions are listed in Kafka's format`() {
         let versions = NodeApiVersions(
             entries: [
                 .init(key: 18, min: 0, max: 4), .init(key: 47, min: 0, max: 0),
@@ -131,7 +133,7 @@ struct OutputTests {
         #expect(lines.first == "\tProduce(0): UNSUPPORTED")
     }
 
-    @Test func `prints a record's parts in Kafka's order`() throws {
+    @Test func `the console consumer prints a record's fields in Kafka's order`() throws {
         var format = RecordFormat()
         format.printsTimestamp = true
         format.printsPartition = true
@@ -153,7 +155,7 @@ struct OutputTests {
                 == "CreateTime:99\tPartition:1\tOffset:7\ta:1,b:null\tnull\tv\n")
     }
 
-    @Test func `has no line for a record of which nothing is wanted`() throws {
+    @Test func `the console consumer prints no line if all record fields are disabled`() throws {
         var format = RecordFormat()
         format.printsValue = false
         var bytes: [UInt8] = []
@@ -165,7 +167,7 @@ struct OutputTests {
         #expect(bytes == [])
     }
 
-    @Test func `shows configuration as Kafka does`() throws {
+    @Test func `configs are described in Kafka's format`() throws {
         let entity = try ConfigEntity(
             Arguments(["--topic", "t"], flags: ConfigEntity.shortFlags))
         let entries = [

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Tools
 
-@Suite("What a variable stands for")
+@Suite("Config provider variables")
 struct PropertyVariablesTests {
     private func value(
         _ text: String, _ provider: String, limit: String = ""
@@ -19,7 +19,7 @@ struct PropertyVariablesTests {
         return try PropertyVariables.fill(properties, environment: environment)["a"]
     }
 
-    @Test func `is in the environment, as far as it may be read`() throws {
+    @Test func `EnvVarConfigProvider resolves only variables that match its allowlist`() throws {
         let limit = "config.providers.p.param.allowlist.pattern=^KAFKA_"
         #expect(try value("${p:KAFKA_A}", "EnvVarConfigProvider") == "one")
         #expect(try value("${p:SECRET}", "EnvVarConfigProvider") == "two")
@@ -31,8 +31,8 @@ struct PropertyVariablesTests {
         }
     }
 
-    /// The kernel has its name in a directory of small files.
-    @Test func `is a file of a directory, if the path is allowed`() throws {
+    /// The test reads `/proc/sys/kernel/ostype`, which contains the kernel's name.
+    @Test func `DirectoryConfigProvider reads a file only under its allowed paths`() throws {
         let text = "${p:/proc/sys/kernel:ostype}"
         let limit = "config.providers.p.param.allowed.paths="
         #expect(try value(text, "DirectoryConfigProvider") == "Linux\n")

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Tools
 
-@Suite("The configs tool for users, clients and addresses")
+@Suite("Client quotas in the configs tool")
 struct QuotaConfigsTests {
     private func subject(_ words: String...) throws -> [String]? {
         try QuotaConfigs.subject(Arguments(words, flags: Configs.flags)).map { subject in
@@ -13,7 +13,7 @@ struct QuotaConfigsTests {
         }
     }
 
-    @Test func `takes names and defaults in the order of the types`() throws {
+    @Test func `entity names and defaults are paired with entity types in order`() throws {
         #expect(
             try subject(
                 "--entity-type", "users", "--entity-name", "ann", "--entity-type", "clients",
@@ -28,7 +28,7 @@ struct QuotaConfigsTests {
         #expect(try subject("--topic", "t") == nil)
     }
 
-    @Test func `refuses types that do not go together`() {
+    @Test func `incompatible quota entity options are rejected`() {
         #expect(throws: ToolFailure.self) { try subject("--user", "a", "--ip", "10.0.0.1") }
         #expect(throws: ToolFailure.self) { try subject("--user", "a", "--topic", "t") }
         #expect(throws: ToolFailure.self) { try subject("--user", "a", "--user-defaults") }
@@ -37,7 +37,7 @@ struct QuotaConfigsTests {
         }
     }
 
-    @Test func `describes as Kafka does`() {
+    @Test func `quotas are described in Kafka's format`() {
         let line = QuotaConfigs.line(
             [QuotaEntityPart(.clientID, nil), QuotaEntityPart(.user, "ann")],
             [("consumer_byte_rate", 10_485_760), ("producer_byte_rate", 1024)])
@@ -47,13 +47,13 @@ struct QuotaConfigsTests {
                 + "consumer_byte_rate=1.048576E7, producer_byte_rate=1024.0")
     }
 
-    @Test func `takes numbers only`() throws {
+    @Test func `a quota value must be a number`() throws {
         let limits = try QuotaConfigs.limits([.set("a", "1.5"), .delete("b")])
         #expect(limits.map(\.0) == ["a", "b"] && limits.map(\.1) == [1.5, nil])
         #expect(throws: ToolFailure.self) { try QuotaConfigs.limits([.set("a", "x")]) }
     }
 
-    @Test func `writes numbers as Java does`() {
+    @Test func `doubles are formatted as Java formats them`() {
         let cases: [(Double, String)] = [
             (0, "0.0"), (200, "200.0"), (0.5, "0.5"), (9_999_999, "9999999.0"),
             (10_000_000, "1.0E7"), (-12_345_678, "-1.2345678E7"), (1e20, "1.0E20"),
@@ -63,7 +63,7 @@ struct QuotaConfigsTests {
     }
 }
 
-@Suite("The keys of a producer test")
+@Suite("Record keys of producer-perf-test")
 struct PerfKeysTests {
     private func keys(_ words: String...) throws -> [String?] {
         let needed = ["--topic", "t", "--num-records", "1", "--throughput", "-1"]
@@ -71,7 +71,9 @@ struct PerfKeysTests {
         return (0..<5).map { keys.key(of: $0)?.utf8 }
     }
 
-    @Test func `are none, in turn or by chance`() throws {
+    @Test func `record keys are null, sequential or seeded random, depending on the options`()
+        throws
+    {
         #expect(try keys() == [nil, nil, nil, nil, nil])
         #expect(try keys("--record-key-range", "2") == ["0", "1", "0", "1", "0"])
         let random = ["--record-key-range", "1000", "--key-distribution", "random"]

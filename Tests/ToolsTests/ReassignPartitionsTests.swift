@@ -11,7 +11,7 @@ struct ReassignPartitionsTests {
         racks.enumerated().map { (BrokerID(Int32($0)), $1) }
     }
 
-    @Test func `writes what it reads`() throws {
+    @Test func `a reassignment plan round-trips through JSON`() throws {
         let text =
             #"{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1,2],"log_dirs":["any","/d"]},"#
             + #"{"topic":"t","partition":10,"replicas":[2],"log_dirs":["any"]}]}"#
@@ -29,11 +29,11 @@ struct ReassignPartitionsTests {
         #"{"partitions":[{"topic":"t","partition":0,"replicas":["x"]}]}"#,
         #"{"partitions":[{"topic":"t","partition":0,"replicas":[1]},{"topic":"t","partition":0,"replicas":[2]}]}"#,
     ])
-    func `refuses a file that says something else`(text: String) {
+    func `an invalid reassignment file is rejected`(text: String) {
         #expect(throws: ToolFailure.self) { try ReassignmentPlan(parsing: text, of: "f") }
     }
 
-    @Test func `spreads leaders and followers evenly`() throws {
+    @Test func `a generated assignment spreads leaders and followers evenly`() throws {
         let spread = try ReplicaSpread.replicas(
             of: 20, factor: 3, on: brokers([nil, nil, nil, nil, nil]), start: 0)
         #expect(spread.allSatisfy { Set($0).count == 3 })
@@ -47,7 +47,7 @@ struct ReassignPartitionsTests {
         }
     }
 
-    @Test func `puts no two replicas on one rack while there are others`() throws {
+    @Test func `a generated assignment puts a partition's replicas on different racks`() throws {
         let racks: [Identifier?] = ["a", "a", "b", "b", "c", "c"]
         let spread = try ReplicaSpread.replicas(of: 12, factor: 3, on: brokers(racks), start: 5)
         for replicas in spread {
@@ -55,7 +55,7 @@ struct ReassignPartitionsTests {
         }
     }
 
-    @Test func `tells what moves and what does not`() {
+    @Test func `the reassignment status distinguishes in progress, completed and mismatched`() {
         let entry = ReassignmentPlan.Entry(TopicPartition("t", 0), [1, 2])
         let ongoing = OngoingReassignment(
             partition: TopicPartition("t", 0), replicas: [1, 2, 3], adding: [2], removing: [3])
@@ -76,7 +76,7 @@ struct ReassignPartitionsTests {
             ])
     }
 
-    @Test func `slows down who sends and who gets`() {
+    @Test func `the throttle lists source replicas as leaders and new replicas as followers`() {
         let plan = ReassignmentPlan([
             .init(TopicPartition("t", 0), [1, 4]), .init(TopicPartition("t", 1), [2, 1]),
             .init(TopicPartition("u", 0), [3]),
@@ -93,7 +93,7 @@ struct ReassignPartitionsTests {
         #expect(lists[0].1.followers == "0:4")
     }
 
-    @Test func `goes on slowing down what moves already`() {
+    @Test func `the throttle also covers reassignments that are already in progress`() {
         let plan = ReassignmentPlan([.init(TopicPartition("t", 1), [3, 2])])
         let ongoing = [
             OngoingReassignment(
@@ -110,7 +110,7 @@ struct ReassignPartitionsTests {
         #expect(lists[0].1.followers == "0:3,1:3")
     }
 
-    @Test func `has no limit if the number is negative`() throws {
+    @Test func `a negative throttle means no limit`() throws {
         func rate(_ text: String) throws -> Int64? {
             try ReassignPartitions.Throttle(
                 Arguments(["--throttle", text], flags: ReassignPartitions.flags)
@@ -121,7 +121,8 @@ struct ReassignPartitionsTests {
         #expect(try rate("7") == 7)
     }
 
-    @Test func `takes offsets to delete below`() throws {
+    @Test func `the delete-records offset file is parsed and invalid entries are rejected`() throws
+    {
         let text = #"{"partitions":[{"topic":"t","partition":1,"offset":-1}],"version":1}"#
         let found = try DeleteRecords.offsets(text, of: "f")
         #expect(found.map(\.partition) == [TopicPartition("t", 1)])

@@ -9,9 +9,9 @@ import Wire
 @testable import Client
 @testable import Tools
 
-@Suite("A record of a coordinator")
+@Suite("Formatting of coordinator records")
 struct CoordinatorRecordTests {
-    @Test func `is JSON with its type and version`() throws {
+    @Test func `a coordinator record is printed as JSON with its type and version`() throws {
         let record = GroupRecord.consumerGroup(
             ConsumerGroupMetadataKey(groupID: "g"), ConsumerGroupMetadataValue(epoch: 10))
         let (key, value) = try record.framed()
@@ -23,7 +23,7 @@ struct CoordinatorRecordTests {
         #expect(tombstone.line == #"{"key":{"type":3,"data":{"groupId":"g"}},"value":null}"#)
     }
 
-    @Test func `shows what consumers told each other, if that is asked for`() throws {
+    @Test func `the subscriptions of classic group members are decoded on request`() throws {
         var subscription = ByteWriter(capacity: 32)
         subscription.int16(0)
         try ConsumerProtocolSubscription(topics: ["t"]).encode(to: &subscription, version: 0)
@@ -43,7 +43,7 @@ struct CoordinatorRecordTests {
         #expect(members.hasSuffix(#""assignment":"Pw=="}]}"#))
     }
 
-    @Test func `of a type that is not known is told apart from damage`() {
+    @Test func `a coordinator record with an unknown type or a truncated key fails to decode`() {
         #expect(throws: CoordinatorRecord.Failure.self) {
             try CoordinatorRecord(.groups, key: SharedBytes([0x7f, 0xff]), value: nil)
         }
@@ -53,7 +53,7 @@ struct CoordinatorRecordTests {
     }
 }
 
-@Suite("A printed field")
+@Suite("Field deserializers")
 struct FieldDeserializerTests {
     @Test(
         arguments: [
@@ -66,11 +66,13 @@ struct FieldDeserializerTests {
             ("BooleanDeserializer", [1], "true"), ("StringDeserializer", [0x61], "a"),
             ("LongDeserializer", [1], nil),
         ] as [(String, [UInt8], String?)])
-    func `is what its deserializer says`(_ name: String, _ bytes: [UInt8], _ text: String?) throws {
+    func `a field is printed according to its deserializer class`(
+        _ name: String, _ bytes: [UInt8], _ text: String?
+    ) throws {
         #expect(try FieldDeserializer(name).text(of: SharedBytes(bytes)) == text)
     }
 
-    @Test func `of a class that is not here is refused`() {
+    @Test func `an unknown deserializer or formatter class is rejected`() {
         #expect(throws: ToolFailure.self) { try FieldDeserializer("com.example.Avro") }
         #expect(throws: ToolFailure.self) { try RecordFormat.Formatter("com.example.Pretty") }
     }

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Tools
 
-@Suite("What is made of the tools' tables")
+@Suite("Generated manual pages and shell completions")
 struct ReferenceTests {
     private let page = ToolPage(
         name: "fly", summary: "Fly away.", synopsis: "(up | down FAR | land)",
@@ -14,22 +14,22 @@ struct ReferenceTests {
             Flag("zookeeper", .gone(insteadUse: "wings"), ""),
         ], scripts: ["kafka-fly.sh"])
 
-    @Test func `knows subcommands and the flags that are left`() {
+    @Test func `a tool page lists its subcommands and omits removed options`() {
         #expect(page.subcommands == ["up", "down", "land"])
         #expect(page.shownFlags.map(\.name) == ["speed"])
     }
 
-    @Test func `names Kafka's scripts, and no tool of our own`() {
+    @Test func `the script names include Kafka's scripts but no Martlet-only tools`() {
         #expect(Reference.names.contains("kafka-topics.sh"))
         #expect(Reference.names.contains("kafka-server-start.sh"))
-        // What `verify` does in its stead.
+        // The `verify` tool replaces this script.
         #expect(Reference.names.contains("kafka-replica-verification.sh"))
         for name in ["kafka-up.sh", "kafka-doctor.sh", "kafka-verify.sh", "kafka-reference.sh"] {
             #expect(!Reference.names.contains(name))
         }
     }
 
-    @Test func `completes in three shells`() {
+    @Test func `completion scripts are generated for bash, zsh and fish`() {
         let bash = Completion.bash.script([page])
         #expect(bash.contains("    fly) words=\"up down land --speed -s\" ;;\n"))
         #expect(bash.contains("complete -F _martlet martlet kafka-fly.sh\n"))
@@ -42,7 +42,7 @@ struct ReferenceTests {
             fish.contains("complete -c kafka-fly.sh -l speed -s s -r -d 'Required. How fast.'\n"))
     }
 
-    @Test func `is a manual page`() {
+    @Test func `a tool page is rendered as a man page`() {
         let text = ManualPage.text(page)
         #expect(text.hasPrefix(".TH MARTLET\\-FLY 1 "))
         #expect(text.contains(".TP\n.B \\-s, \\-\\-speed <km/h>\nRequired. How fast.\n"))
@@ -53,16 +53,17 @@ struct ReferenceTests {
     }
 }
 
-@Suite("A node in the background")
+@Suite("The server-start tool")
 struct ServerStartTests {
-    @Test func `is asked for by a flag, as are help and version`() {
+    @Test
+    func `server-start runs a node in the foreground unless daemon, help or version is given`() {
         #expect(ServerStart.isForeground(["a.properties", "--override", "a=daemon"]))
         for word in ["-daemon", "--daemon", "--help", "--version"] {
             #expect(!ServerStart.isForeground([word, "a.properties"]))
         }
     }
 
-    @Test func `writes where Kafka's does`() {
+    @Test func `a daemon uses the same log output directory as Kafka's script`() {
         func directory(_ environment: [String: String]) -> String {
             ServerStart.logDirectory("/opt/kafka/bin/martlet", environment: environment)
         }
@@ -71,7 +72,7 @@ struct ServerStartTests {
     }
 }
 
-@Suite("A node's command line")
+@Suite("The server-stop tool")
 struct ServerStopTests {
     @Test(
         arguments: [
@@ -81,7 +82,9 @@ struct ServerStopTests {
             (["martlet", "server-stop", "a"], nil), (["vi", "server-start", "a"], nil),
             (["bash", "-c", "martlet server-start a"], nil), ([], nil),
         ] as [([String], String?)])
-    func `tells which file it was started with`(_ words: [String], _ file: String?) {
+    func `server-stop finds the configuration file in a node's command line`(
+        _ words: [String], _ file: String?
+    ) {
         #expect(ServerStop.configurationPath(words) == file)
     }
 }

@@ -19,7 +19,7 @@ struct ScramConfigsTests {
         }
     }
 
-    @Test func `reads passwords and iterations`() throws {
+    @Test func `a SCRAM credential is parsed into its password and iteration count`() throws {
         #expect(
             try credentials(
                 "SCRAM-SHA-256=[iterations=8192,password=a,b=c],SCRAM-SHA-512=[password=x]")
@@ -33,11 +33,11 @@ struct ScramConfigsTests {
             "[iterations=4095,password=x]", "[iterations=16385,password=x]",
             "[iterations=99999999999,password=x]", "[salt=x,password=x]",
         ])
-    func `refuses what is no credential`(value: String) {
+    func `a malformed SCRAM credential is rejected`(value: String) {
         #expect(throws: ToolFailure.self) { try credentials("SCRAM-SHA-256=\(value)") }
     }
 
-    @Test func `tells them from quotas, and takes one kind at a time`() throws {
+    @Test func `SCRAM credentials and quotas cannot be altered in the same command`() throws {
         #expect(try !ScramConfigs.areMeant([.set("producer_byte_rate", "1")]))
         #expect(try ScramConfigs.areMeant([.delete("SCRAM-SHA-512")]))
         #expect(throws: ToolFailure.self) {

@@ -8,7 +8,7 @@ import Testing
 @testable import Client
 @testable import Tools
 
-@Suite("The tools for share groups")
+@Suite("Share group tools")
 struct ShareToolTests {
     static func group(
         _ state: String = "Stable", _ members: [GroupDescription.Member] = []
@@ -18,7 +18,7 @@ struct ShareToolTests {
             targetEpoch: 3, members: members, coordinator: GroupToolTests.coordinator)
     }
 
-    @Test func `list groups and states as Kafka does`() {
+    @Test func `share groups and their states are listed in Kafka's format`() {
         let groups = [
             GroupListing(id: "mail", protocolType: "share", state: "Stable", type: "Share"),
             GroupListing(id: "a-long-group-name", protocolType: "share", state: "", type: "Share"),
@@ -31,7 +31,7 @@ struct ShareToolTests {
             ])
     }
 
-    @Test func `show where a group stands as Kafka does`() {
+    @Test func `share group start offsets and lag are printed in Kafka's format`() {
         let offsets = [
             TopicPartition("letters", 1): ShareOffset(start: nil, leaderEpoch: .none, lag: nil),
             TopicPartition("letters", 0): ShareOffset(start: 8, leaderEpoch: 2, lag: 35),
@@ -50,7 +50,7 @@ struct ShareToolTests {
             ])
     }
 
-    @Test func `show members and the group's state as Kafka does`() {
+    @Test func `share group members and state are printed in Kafka's format`() {
         let member = GroupDescription.Member(
             id: "m-1", instanceID: nil, clientID: "c", host: "/127.0.0.1",
             assignment: [TopicPartition("t", 0), TopicPartition("t", 1)], epoch: 3, target: nil,
@@ -84,7 +84,7 @@ struct ShareToolTests {
                 == "\nShare group 'mail' has no active members.")
     }
 
-    @Test func `show what was set and deleted as Kafka does`() {
+    @Test func `reset and deleted share group offsets are printed in Kafka's format`() {
         #expect(
             ShareReport.reset("mail", [TopicPartition("letters", 0): 5]) == [
                 "GROUP           TOPIC           PARTITION  NEW-OFFSET",
@@ -101,7 +101,7 @@ struct ShareToolTests {
                 ])
     }
 
-    @Test func `tell how fast records came`() {
+    @Test func `the share consumer performance line reports the throughput`() {
         let total = ShareRun.Count(records: 1_000, bytes: 2 << 20)
         let begin = Timestamp(1_767_225_600_000)
         #expect(
@@ -110,7 +110,7 @@ struct ShareToolTests {
                 + "1000, 2000")
     }
 
-    @Test func `tell what became of records, a JSON object a line`() {
+    @Test func `the verifiable share consumer prints each event as one JSON line`() {
         let letters = TopicPartition("letters", 0)
         let outcome = AcknowledgementOutcome(
             partition: letters,
@@ -137,7 +137,9 @@ struct ShareToolTests {
         )
     }
 
-    @Test func `take the properties of share consumers`() throws {
+    @Test func `share consumer properties are applied and a conflicting group ID is rejected`()
+        throws
+    {
         let properties = try Properties(
             parsing: """
                 max.poll.records=7
@@ -160,7 +162,7 @@ struct ShareToolTests {
     }
 }
 
-@Suite("The reset of an application of Kafka Streams")
+@Suite("The streams-application-reset tool")
 struct StreamsResetTests {
     static func plan(_ words: String...) throws -> StreamsResetPlan {
         try StreamsResetPlan(
@@ -168,7 +170,7 @@ struct StreamsResetTests {
                 ["--application-id", "app"] + words, flags: StreamsApplicationReset.flags))
     }
 
-    @Test func `knows the topics that Kafka Streams made by their names`() throws {
+    @Test func `Kafka Streams internal topics are recognized by name`() throws {
         let plan = try Self.plan("--input-topics", "app-in-changelog,b", "--input-topics", "b,c")
         #expect(plan.inputTopics == ["app-in-changelog", "b", "c"])
         for topic in [
@@ -187,7 +189,7 @@ struct StreamsResetTests {
         }
     }
 
-    @Test func `takes a file for just its input`() throws {
+    @Test func `an offset reset file must list exactly the input partitions`() throws {
         let partitions = [TopicPartition("t", 0), TopicPartition("t", 1)]
         let plan = try StreamsOffsets.plan("t,1,9\nt,0,5\n", for: partitions)
         #expect(plan.map(\.partition) == partitions)

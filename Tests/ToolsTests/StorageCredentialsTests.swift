@@ -6,7 +6,7 @@ import Testing
 
 @testable import Tools
 
-@Suite("A user that is there from the first start on")
+@Suite("SCRAM credentials added by storage format")
 struct StorageCredentialsTests {
     private static let salt = SharedBytes(utf8: "salt")
 
@@ -14,7 +14,7 @@ struct StorageCredentialsTests {
         try StorageCredentials(text, newSalt: { Self.salt }).record
     }
 
-    @Test func `has a name and a password, or what was made of it`() throws {
+    @Test func `a bootstrap SCRAM credential accepts a password or a salted password`() throws {
         let plain = try credentials("SCRAM-SHA-256=[name=ann,password=secret]")
         #expect(plain.name == "ann")
         #expect(plain.mechanism == ScramMechanism.sha256.rawValue)
@@ -37,7 +37,7 @@ struct StorageCredentialsTests {
         "SCRAM-SHA-256=[name=ann,salt=?,password=secret]",
         "SCRAM-SHA-256=[name=ann,colour=red,password=secret]",
     ])
-    func `is refused if it could not log in`(_ text: String) {
+    func `an incomplete or invalid bootstrap SCRAM credential is rejected`(_ text: String) {
         #expect(throws: ToolFailure.self) { try credentials(text) }
     }
 }

@@ -8,7 +8,7 @@ import Testing
 
 @testable import Tools
 
-@Suite("Formatting")
+@Suite("Storage formatting")
 struct StorageFormatTests {
     static func format(_ controllers: [Int32]) -> StorageFormat {
         StorageFormat(
@@ -29,7 +29,7 @@ struct StorageFormatTests {
         return found
     }
 
-    @Test func `writes the first records between a snapshot's header and footer`() throws {
+    @Test func `bootstrap records are written between a snapshot header and footer`() throws {
         let found = try batches(Self.format([]).bootstrap(now: 5))
         #expect(found.map(\.isControl) == [true, false, true])
         #expect(
@@ -47,7 +47,7 @@ struct StorageFormatTests {
         #expect(record.featureLevel == 30)
     }
 
-    @Test func `writes version and voters in the header's batch`() throws {
+    @Test func `kraft.version and the voters are written in the snapshot header's batch`() throws {
         let found = try batches(Self.format([1, 2, 3]).voters(now: 5))
         #expect(found.map(\.baseOffset.rawValue) == [0, 3])
         let control = try found[0].controlRecords()
@@ -59,7 +59,7 @@ struct StorageFormatTests {
         #expect(voters.voters[0].kRaftVersionFeature.maxSupportedVersion == 1)
     }
 
-    @Test func `names what each directory is for`() {
+    @Test func `each directory is classified as a data, metadata or dynamic quorum directory`() {
         #expect(Self.format([]).purpose(of: "/d") == .metadata)
         #expect(Self.format([]).purpose(of: "/e") == .data)
         #expect(Self.format([1, 2]).purpose(of: "/d") == .dynamicVoter)

@@ -5,7 +5,7 @@ import Testing
 @testable import Client
 @testable import Tools
 
-@Suite("The tool for groups of Kafka Streams")
+@Suite("The streams-groups tool")
 struct StreamsToolTests {
     typealias Group = StreamsGroupDescription
 
@@ -30,7 +30,7 @@ struct StreamsToolTests {
             ], standby: [Group.Tasks(subtopology: "1", partitions: [0])]),
         target: Group.Assignment(active: [Group.Tasks(subtopology: "0", partitions: [1])]))
 
-    @Test func `knows what active tasks read`() {
+    @Test func `the input partitions of a streams group are derived from its active tasks`() {
         #expect(
             Self.group([Self.member]).activePartitions == [
                 TopicPartition("counts-words-repartition", 2), TopicPartition("lines", 0),
@@ -39,7 +39,7 @@ struct StreamsToolTests {
         #expect(Self.group([]).sourceTopics == ["lines"])
     }
 
-    @Test func `shows members as Kafka does`() {
+    @Test func `streams group members are printed in Kafka's format`() {
         let group = Self.group([Self.member])
         let tasks = "ACTIVE: 0:[0,1]; 1:[2]; gone:[0]; STANDBY: 1:[0]; "
         #expect(
@@ -57,7 +57,7 @@ struct StreamsToolTests {
             ])
     }
 
-    @Test func `shows the group's state as Kafka does`() {
+    @Test func `the streams group state is printed in Kafka's format`() {
         let group = Self.group([Self.member])
         #expect(
             StreamsReport.state(group, verbose: false) == [
@@ -73,7 +73,7 @@ struct StreamsToolTests {
             ])
     }
 
-    @Test func `shows where a group stands as Kafka does`() {
+    @Test func `streams group offsets and lag are printed in Kafka's format`() {
         let rows = [
             StreamsReport.OffsetRow(
                 partition: TopicPartition("lines", 0),
@@ -104,9 +104,9 @@ struct StreamsToolTests {
     }
 }
 
-@Suite("The names of Kafka's scripts")
+@Suite("Kafka script names")
 struct ScriptTests {
-    /// All that are in `bin` of Apache Kafka 4.3.
+    /// All scripts in the `bin` directory of Apache Kafka 4.3.
     static let kafkas = [
         "connect-distributed.sh", "connect-mirror-maker.sh", "connect-plugin-path.sh",
         "connect-standalone.sh", "kafka-acls.sh", "kafka-broker-api-versions.sh",
@@ -125,7 +125,7 @@ struct ScriptTests {
         "kafka-verifiable-share-consumer.sh", "trogdor.sh",
     ]
 
-    @Test func `all have an answer, and are installed`() {
+    @Test func `every Kafka script name is installed and resolves to a tool`() {
         #expect(Reference.names.sorted() == Self.kafkas)
         for script in Self.kafkas where script != "kafka-run-class.sh" {
             let name = Tools.toolName(["/opt/kafka/bin/\(script)", "--version"])?.name
@@ -133,7 +133,7 @@ struct ScriptTests {
         }
     }
 
-    @Test func `of programs for Java say how Kafka's own are started`() throws {
+    @Test func `a Java-only script prints how to run it from Kafka's image`() throws {
         let program = try #require(JavaProgram.named("connect-standalone"))
         #expect(
             program.answer.hasSuffix(

@@ -4,10 +4,12 @@ import Testing
 
 @testable import Tools
 
-@Suite("The plan of a cluster on one machine")
+@Suite("Cluster plan of martlet up")
 struct UpPlanTests {
     @Test(arguments: [1, 2, 3, 9])
-    func `is a valid configuration for every node`(_ count: Int) throws {
+    func `martlet up generates a valid configuration and distinct ports for every node`(
+        _ count: Int
+    ) throws {
         let plan = UpPlan(nodeCount: count, basePort: 9092, directory: "/tmp/x")
         #expect(plan.nodes.count == count)
         for node in plan.nodes {

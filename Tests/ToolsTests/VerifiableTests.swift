@@ -7,7 +7,7 @@ import Testing
 @testable import Client
 @testable import Tools
 
-@Suite("A verifiable client")
+@Suite("Verifiable producer and consumer")
 struct VerifiableTests {
     static let orders = TopicPartition("orders", 3)
 
@@ -24,7 +24,8 @@ struct VerifiableTests {
             leaderEpoch: 1, key: key, value: SharedBytes(utf8: "7"), headers: [])
     }
 
-    @Test func `tells of a record that was written`() throws {
+    @Test func `the verifiable producer prints producer_send_success for a written record`() throws
+    {
         let place = RecordMetadata(partition: Self.orders, offset: 12, appendTime: .none)
         let (name, members) = VerifiableProducerRun.outcome(of: 7, .success(place), try plan())
         #expect(
@@ -33,7 +34,7 @@ struct VerifiableTests {
                 + #""topic":"orders","partition":3,"offset":12}"#)
     }
 
-    @Test func `tells of a record that was not written, and why`() throws {
+    @Test func `the verifiable producer prints producer_send_error with the cause`() throws {
         let error = ClientError.refused(.notEnoughReplicas, message: "too \"few\"")
         let (name, members) = VerifiableProducerRun.outcome(
             of: 7, .failure(error), try plan("--value-prefix", "9", "--repeating-keys", "5"))
@@ -44,7 +45,7 @@ struct VerifiableTests {
                 + #""message":"too \"few\"","topic":"orders","key":"2","value":"9.7"}"#)
     }
 
-    @Test func `names exceptions as Java's client does`() {
+    @Test func `errors are reported with the Java client's exception class names`() {
         let errors = "org.apache.kafka.common.errors."
         #expect(
             ClientError.refused(.invalidTopicException, message: nil).javaClass
@@ -54,7 +55,7 @@ struct VerifiableTests {
                 == "class \(errors)RecordTooLargeException")
     }
 
-    @Test func `tells what it has read, by partition`() {
+    @Test func `the verifiable consumer reports consumed records by partition`() {
         let other = TopicPartition("orders", 1)
         let members = VerifiableConsumerRun.consumed([
             Self.record(Self.orders, 4), Self.record(Self.orders, 6), Self.record(other, 0),
@@ -73,7 +74,7 @@ struct VerifiableTests {
                 + "\"topic\":\"orders\",\"partition\":3,\"offset\":4}")
     }
 
-    @Test func `writes no faster than it may, and with the times it shall`() throws {
+    @Test func `the verifiable producer honors the throughput and create time options`() throws {
         let plan = try plan("--throughput", "10", "--message-create-time", "1000")
         #expect(plan.allowed(after: .zero) == 1)
         #expect(plan.allowed(after: .milliseconds(950)) == 10)
@@ -84,7 +85,7 @@ struct VerifiableTests {
     @Test(arguments: [
         ["--max-messages", "-2"], ["--throughput", "0"], ["--repeating-keys", "0"],
     ])
-    func `refuses numbers that make no sense`(_ words: [String]) {
+    func `the verifiable producer rejects out-of-range numeric options`(_ words: [String]) {
         #expect(throws: ToolFailure.self) {
             try VerifiablePlan(
                 Arguments(["--topic", "orders"] + words, flags: VerifiableProducer.flags))
@@ -92,7 +93,7 @@ struct VerifiableTests {
     }
 }
 
-@Suite("The latency test")
+@Suite("The end-to-end latency tool")
 struct EndToEndLatencyTests {
     func load(_ words: String...) throws -> LatencyLoad {
         try LatencyLoad(
@@ -101,7 +102,7 @@ struct EndToEndLatencyTests {
                 flags: EndToEndLatency.flags))
     }
 
-    @Test func `makes records of the sizes asked for`() throws {
+    @Test func `the latency tool generates records with the requested sizes`() throws {
         var random = PRNG(seed: 1)
         let record = try load(
             "--producer-acks", "1", "--record-key-size", "2", "--num-headers", "2",
@@ -113,11 +114,11 @@ struct EndToEndLatencyTests {
         #expect(record.headers.allSatisfy { $0.value == nil })
     }
 
-    @Test func `asks for an acknowledgement`() {
+    @Test func `the latency tool rejects acks=0`() {
         #expect(throws: ToolFailure.self) { try load("--producer-acks", "0") }
     }
 
-    @Test func `accepts only the record that was written`() throws {
+    @Test func `the latency tool fails unless it reads exactly the record that it sent`() throws {
         let sent = ProducerRecord(topic: "orders", value: SharedBytes(utf8: "7"))
         let found = VerifiableTests.record(VerifiableTests.orders, 3)
         try LatencyLoad.check([found], against: sent)
@@ -129,7 +130,7 @@ struct EndToEndLatencyTests {
         }
     }
 
-    @Test func `ends with average and percentiles`() {
+    @Test func `the latency summary shows the average and percentiles`() {
         var latencies = LatencyHistogram()
         latencies.add(1.5)
         latencies.add(2.5)

@@ -7,7 +7,7 @@ import Testing
 @testable import Client
 @testable import Tools
 
-@Suite("The comparison of replicas")
+@Suite("Replica comparison")
 struct ReplicaComparisonTests {
     typealias Piece = ReplicaComparison.Piece
 
@@ -23,7 +23,7 @@ struct ReplicaComparisonTests {
         Piece(offset, 5, [nil, SharedBytes(utf8: value)])
     }
 
-    @Test func `asks for more of those that it knows least of, until the end`() {
+    @Test func `the comparison fetches from the replicas that are furthest behind until the end`() {
         var it = comparison(4..<20)
         #expect(it.wanted.map(\.from) == [4, 4])
         #expect(it.add([batch(4...9), batch(10...12)], of: 1, upTo: 13) == nil)
@@ -37,7 +37,7 @@ struct ReplicaComparisonTests {
         #expect(it.position == 20)
     }
 
-    @Test func `tells the first batch that is not the same`() {
+    @Test func `the comparison reports the first batch that differs between replicas`() {
         var it = comparison(0..<9)
         #expect(it.add([batch(0...3), batch(4...8)], of: 1, upTo: 9) == nil)
         let found = it.add([batch(0...3), batch(4...8, crc: 255)], of: 2, upTo: 9)
@@ -48,7 +48,8 @@ struct ReplicaComparisonTests {
                 + "batch of offsets 4 to 8, leader epoch 3, checksum 9")
     }
 
-    @Test func `sees what the checksum leaves out: the leader epoch and where a batch ends`() {
+    @Test func `batches with equal checksums differ if their leader epoch or last offset differs`()
+    {
         for other in [batch(0...3, epoch: 4), batch(0...2)] {
             var it = comparison(0..<4)
             #expect(it.add([batch(0...3)], of: 1, upTo: 4) == nil)
@@ -56,7 +57,7 @@ struct ReplicaComparisonTests {
         }
     }
 
-    @Test func `sees a batch that is missing`() {
+    @Test func `the comparison reports a batch that one replica lacks`() {
         var it = comparison(0..<9)
         #expect(it.add([batch(0...3), batch(4...8)], of: 1, upTo: 9) == nil)
         let found = it.add([batch(4...8)], of: 2, upTo: 9)
@@ -64,36 +65,36 @@ struct ReplicaComparisonTests {
         #expect(found?.sentence.hasPrefix("replica 2 lacks what replica 1 has") == true)
     }
 
-    @Test func `leaves out what lies beyond the end that all have`() {
+    @Test func `the comparison ignores offsets beyond the range that all replicas have`() {
         var it = comparison(0..<4)
         #expect(it.add([batch(0...3), batch(4...8)], of: 1, upTo: 9) == nil)
         #expect(it.add([batch(0...3)], of: 2, upTo: 4) == nil)
         #expect(it.wanted.isEmpty)
     }
 
-    @Test func `lets replicas of a compacted log lack records, but not differ in one`() {
+    @Test func `compacted replicas may lack records but must agree on the records they share`() {
         var it = comparison(0..<9, isCompacted: true)
         #expect(it.add([record(0, "a"), record(3, "b"), record(8, "c")], of: 1, upTo: 9) == nil)
         #expect(it.add([record(3, "b"), record(5, "x")], of: 2, upTo: 6) == nil)
         #expect(it.add([record(8, "d")], of: 2, upTo: 9)?.offset == 8)
     }
 
-    @Test func `tells null from empty`() {
+    @Test func `the comparison distinguishes a null field from an empty one`() {
         var it = comparison(0..<1, isCompacted: true)
         #expect(it.add([Piece(0, 5, [nil])], of: 1, upTo: 1) == nil)
         #expect(it.add([Piece(0, 5, [SharedBytes.empty])], of: 2, upTo: 1) != nil)
     }
 }
 
-@Suite("The lines of verify")
+@Suite("Output of martlet verify")
 struct VerifyLineTests {
-    @Test func `tell of what all replicas should have`() {
+    @Test func `verify compares the offset range that all replicas have in common`() {
         #expect(ReplicaVerification.common([2..<9, 0..<7, 4..<8]) == 4..<7)
         #expect(ReplicaVerification.common([5..<9, 0..<3]) == 5..<5)
         #expect(ReplicaVerification.common([]).isEmpty)
     }
 
-    @Test func `say what agrees, and what does not`() {
+    @Test func `verify prints the matching offset range or each difference`() {
         var outcome = ReplicaVerification.Outcome()
         outcome.compared = [2, 1]
         let place = TopicPartition("t", 0)
@@ -106,7 +107,7 @@ struct VerifyLineTests {
         #expect(ReplicaVerification.lines(outcome, of: place) == ["t-0: one", "t-0: two"])
     }
 
-    @Test func `show how far it is`() {
+    @Test func `the progress line shows the count, the rate and the remaining time`() {
         #expect(Progress.bar(1, of: 3) == "[##########....................]")
         #expect(Progress.bar(0, of: 0).contains(".#") == false)
         #expect(

@@ -4,18 +4,19 @@ import Model
 
 @testable import Transactions
 
-/// A shard with a household that appends and commits at once, unless told otherwise, and a coordinator that takes over.
+/// A test fixture that drives a `TransactionShard` with an in-memory log. By default, writes are appended and committed
+/// immediately.
 final class TransactionPlay {
     var shard: TransactionShard
     var now = Instant.zero
     private(set) var log: [TransactionChange] = []
     private(set) var replies: [Ticket: TransactionReply] = [:]
     private(set) var orders: [MarkerOrder] = []
-    /// What is appended and not committed yet.
+    /// The writes that are appended but not committed yet.
     private var uncommitted: [(changes: [TransactionChange], answer: TransactionAnswer?)] = []
     var commits = true
     var appends = true
-    /// What producers are called by next.
+    /// The next producer ID to allocate.
     var fresh: Int64 = 100
     private var tickets: UInt64 = 0
 
@@ -26,7 +27,7 @@ final class TransactionPlay {
 
     var time: Timestamp { Timestamp(now.nanoseconds / 1_000_000) }
 
-    /// The next coordinator, which knows what is committed.
+    /// Simulates a failover: returns a new coordinator that has loaded the committed log.
     func successor() -> TransactionPlay {
         let next = TransactionPlay(shard.settings)
         next.now = now
@@ -109,7 +110,7 @@ final class TransactionPlay {
         }
     }
 
-    /// The partitions of the oldest order have its markers; answers what they say.
+    /// Reports the markers of the oldest order as written to `partitions`, or to all if nil. Returns that order.
     @discardableResult
     func mark(_ partitions: [Int32]? = nil) -> MarkerOrder? {
         guard let order = orders.first else { return nil }
@@ -119,7 +120,7 @@ final class TransactionPlay {
         return order
     }
 
-    /// Whether the shard's counts are those of its transactions.
+    /// True if the shard's per-state counts match its transactions.
     var isCounted: Bool {
         let states = shard.transactions.values.map(\.state)
         return Transaction.State.allCases.allSatisfy { state in
@@ -130,7 +131,7 @@ final class TransactionPlay {
     var state: Transaction.State? { shard.transactions["t"]?.state }
     var epoch: Int16? { shard.transactions["t"]?.epoch }
 
-    // MARK: The household
+    // MARK: Driver
 
     func commitAll() {
         let done = uncommitted

@@ -4,11 +4,13 @@ import Testing
 
 @testable import Transactions
 
-@Suite("A transaction")
+@Suite("Transaction lifecycle")
 struct TransactionLifeTests {
     private static let done = TransactionReply.error(.none)
 
-    @Test func `is told to its partitions when it is decided, and complete when they all know`() {
+    @Test
+    func `markers are sent after the decision commits, and the last one completes the transaction`()
+    {
         let play = TransactionPlay()
         #expect(play.begin() == .producer(ProducerID(100), epoch: 0))
         #expect(play.add([2, 0]) == Self.done)
@@ -29,7 +31,8 @@ struct TransactionLifeTests {
     }
 
     @Test(arguments: [true, false])
-    func `ends as it was decided, whoever coordinates it`(_ isCommit: Bool) {
+    func `a new coordinator completes a decided transaction with the same outcome`(_ isCommit: Bool)
+    {
         let play = TransactionPlay()
         play.begin()
         play.add([0, 1])
@@ -37,7 +40,7 @@ struct TransactionLifeTests {
         play.mark([0])
         let next = play.successor()
         #expect(next.orders.map(\.isCommit) == [isCommit])
-        // Nobody stored which partitions have it.
+        // Marker progress is not stored, so the new coordinator sends markers to all partitions.
         #expect(next.orders[0].partitions.count == 2)
         next.mark()
         #expect(next.state == (isCommit ? .completeCommit : .completeAbort))
@@ -45,7 +48,7 @@ struct TransactionLifeTests {
         #expect(next.end(commit: isCommit) == .producer(ProducerID(100), epoch: 0))
     }
 
-    @Test func `can be ended again as before, not otherwise`() {
+    @Test func `an EndTxn retry is accepted only with the same outcome`() {
         let play = TransactionPlay()
         play.begin()
         #expect(play.end(commit: true) == .error(.invalidTxnState))
@@ -61,7 +64,7 @@ struct TransactionLifeTests {
         #expect(play.orders.isEmpty)
     }
 
-    @Test func `is aborted when it takes too long, and its producer fenced`() {
+    @Test func `a transaction that times out is aborted and its producer is fenced`() {
         let play = TransactionPlay()
         play.begin(timeout: .seconds(20))
         play.add([0])
@@ -76,7 +79,8 @@ struct TransactionLifeTests {
         #expect(play.begin() == .producer(ProducerID(100), epoch: 2))
     }
 
-    @Test func `that could not be written is as it was`() {
+    @Test
+    func `a failed append leaves a transaction unchanged, and a failed completion is retried`() {
         let play = TransactionPlay()
         play.begin()
         play.add([0])
@@ -93,7 +97,7 @@ struct TransactionLifeTests {
         #expect(play.state == .completeCommit)
     }
 
-    @Test func `is counted in its state`() {
+    @Test func `the per-state transaction counts stay correct through every transition`() {
         let play = TransactionPlay()
         play.begin()
         play.begin(id: "u")
@@ -110,7 +114,7 @@ struct TransactionLifeTests {
         #expect(play.shard.transactions.isEmpty && play.isCounted)
     }
 
-    @Test func `has the partitions that its producer said, and tells others so`() {
+    @Test func `verification succeeds only for partitions that were added to the transaction`() {
         let play = TransactionPlay()
         play.begin()
         #expect(play.verify([0]) == .partitions([.transactionAbortable]))
@@ -123,9 +127,9 @@ struct TransactionLifeTests {
     }
 }
 
-@Suite("A producer with a transactional id")
+@Suite("Transactional producer")
 struct TransactionalProducerTests {
-    @Test func `fences its predecessor, whose transaction is aborted first`() {
+    @Test func `InitProducerId aborts the ongoing transaction and fences the previous producer`() {
         let play = TransactionPlay()
         play.begin()
         play.add([0])
@@ -139,7 +143,8 @@ struct TransactionalProducerTests {
         #expect(play.add([0], 100, 2) == .error(.none))
     }
 
-    @Test func `goes on after an error if it is the newest, and may ask twice (KIP-360)`() {
+    @Test
+    func `only the current producer can bump its epoch, and it may retry the request (KIP-360)`() {
         let play = TransactionPlay()
         play.begin()
         let former = ProducerClaim(ProducerID(100), epoch: 0)
@@ -150,7 +155,8 @@ struct TransactionalProducerTests {
         #expect(play.begin(ProducerClaim(ProducerID(7), epoch: 2)) == .error(.producerFenced))
     }
 
-    @Test func `is confirmed by a write that changes nothing, but while it ends`() {
+    @Test func `confirm rewrites the unchanged state, except while the transaction is completing`()
+    {
         let play = TransactionPlay()
         #expect(play.shard.confirm("t", Ticket(0), .error(.none)) == nil)
         play.begin()
@@ -165,7 +171,7 @@ struct TransactionalProducerTests {
         #expect(play.shard.confirm("t", Ticket(0), .error(.none)) == nil)
     }
 
-    @Test func `gets a new id when its epochs are used up`() {
+    @Test func `a producer gets a new producer ID when its epoch is exhausted`() {
         let play = TransactionPlay()
         play.begin()
         for _ in 0..<Int(Transaction.epochMax) { play.begin() }
@@ -173,7 +179,8 @@ struct TransactionalProducerTests {
         #expect(play.begin() == .producer(ProducerID(101), epoch: 0))
     }
 
-    @Test func `is fenced in its last epoch too`() {
+    @Test func `a transaction at the last usable epoch is fenced and a new producer ID is issued`()
+    {
         let play = TransactionPlay()
         play.begin()
         for _ in 0..<Int(Transaction.epochMax) { play.begin() }
@@ -182,12 +189,12 @@ struct TransactionalProducerTests {
         #expect(play.begin(last) == .error(.concurrentTransactions))
         #expect(play.mark()?.epoch == .max)
         #expect(play.begin(last) == .producer(ProducerID(101), epoch: 0))
-        // The answer was lost.
+        // A retry after a lost response gets the same producer ID.
         #expect(play.begin(last) == .producer(ProducerID(101), epoch: 0))
     }
 
     @Test(arguments: [false, true])
-    func `never has the last epoch, whatever it claims`(_ isEnding: Bool) {
+    func `requests with epoch Int16.max are always fenced`(_ isEnding: Bool) {
         let play = TransactionPlay()
         play.begin()
         for _ in 0..<Int(Transaction.epochMax) { play.begin() }
@@ -203,7 +210,7 @@ struct TransactionalProducerTests {
         }
     }
 
-    @Test func `may not ask for more time than there is`() {
+    @Test func `InitProducerId rejects an out-of-range timeout and an empty transactional ID`() {
         let play = TransactionPlay()
         #expect(play.begin(timeout: .minutes(16)) == .error(.invalidTransactionTimeout))
         #expect(play.begin(timeout: .zero) == .error(.invalidTransactionTimeout))
@@ -211,7 +218,7 @@ struct TransactionalProducerTests {
         #expect(play.shard.transactions.isEmpty)
     }
 
-    @Test func `is forgotten when it has been idle for long, not while something is under way`() {
+    @Test func `a transactional ID expires when idle, but not if it was used recently`() {
         let play = TransactionPlay()
         play.begin()
         play.begin(id: "u", timeout: .minutes(15))
@@ -233,7 +240,7 @@ struct TransactionalProducerTests {
         #expect(play.shard.transactions.isEmpty)
     }
 
-    @Test func `is forgotten with many others in several steps`() {
+    @Test func `many expired transactional IDs are deleted in several batches`() {
         let play = TransactionPlay()
         let count = 2 * TransactionShard.forgottenMax + 1
         for number in 0..<count { play.begin(id: "t\(number)") }
@@ -245,16 +252,16 @@ struct TransactionalProducerTests {
     }
 }
 
-@Suite("An end that raises the epoch (KIP-890)")
+@Suite("EndTxn with an epoch bump (KIP-890)")
 struct RaisedEpochTests {
-    @Test func `gives the producer a new one, and the markers with it`() {
+    @Test func `EndTxn returns a bumped epoch, and the markers carry that epoch`() {
         let play = TransactionPlay()
         play.begin()
         play.add([0], version: 2)
         #expect(play.end(commit: true, raises: true) == .producer(ProducerID(100), epoch: 1))
         #expect(play.end(commit: true, raises: true) == .error(.concurrentTransactions))
         #expect(play.mark()?.epoch == 1)
-        // It never heard the answer.
+        // The producer retries because the response was lost.
         #expect(play.end(commit: true, raises: true) == .producer(ProducerID(100), epoch: 1))
         #expect(play.end(commit: false, raises: true) == .error(.invalidTxnState))
         #expect(play.add([0], 100, 0) == .error(.producerFenced))
@@ -262,7 +269,7 @@ struct RaisedEpochTests {
         #expect(play.end(commit: true, raises: true) == .error(.producerFenced))
     }
 
-    @Test func `waits for the one before`() {
+    @Test func `EndTxn gets CONCURRENT_TRANSACTIONS until the previous transaction completes`() {
         let play = TransactionPlay()
         play.begin()
         play.add([0], version: 2)
@@ -274,7 +281,8 @@ struct RaisedEpochTests {
     }
 
     @Test(arguments: [0, Transaction.epochMax])
-    func `is refused to a producer whose transaction was aborted for it`(_ epoch: Int16) {
+    func `EndTxn is fenced after the coordinator aborted the transaction on timeout`(_ epoch: Int16)
+    {
         let play = TransactionPlay()
         play.begin(timeout: .seconds(1))
         for _ in 0..<Int(epoch) { play.begin(timeout: .seconds(1)) }
@@ -287,7 +295,7 @@ struct RaisedEpochTests {
         }
     }
 
-    @Test func `may abort what has nothing in it, not commit that`() {
+    @Test func `an empty transaction can be aborted but not committed`() {
         let play = TransactionPlay()
         play.begin()
         #expect(play.end(commit: true, raises: true) == .error(.invalidTxnState))
@@ -298,7 +306,7 @@ struct RaisedEpochTests {
             play.end(commit: false, 100, 1, raises: true) == .producer(ProducerID(100), epoch: 2))
     }
 
-    @Test func `brings a new producer id when the epochs are used up`() {
+    @Test func `EndTxn returns a new producer ID when the epoch is exhausted`() {
         var settings = TransactionSettings()
         settings.recordVersion = 1
         let play = TransactionPlay(settings)
@@ -309,7 +317,7 @@ struct RaisedEpochTests {
         #expect(
             play.end(commit: true, 100, last, raises: true) == .producer(ProducerID(101), epoch: 0))
         let next = play.successor()
-        // It knows its new id before the markers are written (KAFKA-18660).
+        // The producer uses its new ID before the markers are written (KAFKA-18660).
         let busy = TransactionReply.error(.concurrentTransactions)
         #expect(next.add([0], 101, 0, version: 2) == busy)
         #expect(next.verify([0], 101, 0) == busy)

@@ -5,8 +5,8 @@ import Testing
 import Wire
 import WireMessages
 
-/// What librdkafka, kafka-python, aiokafka and Sarama have sent; `capture.py` records it.
-@Suite("A request of a real client")
+/// Tests with requests sent by librdkafka, kafka-python, aiokafka and Sarama, recorded by `capture.py`.
+@Suite("Captured client requests")
 struct CapturedRequestTests {
     private struct Captured {
         let client: String
@@ -42,7 +42,8 @@ struct CapturedRequestTests {
         return writer.finish()
     }
 
-    @Test func `is read to its end and written as it was`() throws {
+    @Test func `captured client requests decode completely and re-encode to the same bytes`() throws
+    {
         var keys: Set<Int16> = []
         for it in try captured() {
             let type = try #require(

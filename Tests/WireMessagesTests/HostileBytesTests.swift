@@ -5,7 +5,7 @@ import Wire
 import WireMessages
 import WireSchema
 
-/// Decodes what may be anything. A value must survive being written and read again.
+/// Decodes arbitrary bytes. Returns true if that throws a typed error or produces a message that round-trips.
 private func survive<M: WireMessage>(
     _ type: M.Type, _ bytes: SharedBytes, _ version: Int16
 ) -> Bool {
@@ -24,9 +24,9 @@ private func survive<M: WireMessage>(
     }
 }
 
-@Suite("A decoder")
+@Suite("Decoding malformed input")
 struct HostileBytesTests {
-    @Test func `answers any input with a value or a typed error`() {
+    @Test func `decoding mutated input returns a message or throws a typed error`() {
         var chance = PRNG(seed: 7)
         for it in Subjects.cases {
             let bytes = Subjects.random(it.schema, it.version, seed: chance.next()).array
@@ -38,14 +38,14 @@ struct HostileBytesTests {
         }
     }
 
-    /// Lengths that no input has, for strings, arrays and bytes, fixed and compact.
+    /// Oversized or negative length prefixes for strings, arrays and bytes, in fixed-width and compact form.
     private let lengths: [[UInt8]] = [
         [0x7f, 0xff], [0x7f, 0xff, 0xff, 0xff], [0xff, 0xff, 0xff, 0xff], [0x80, 0, 0, 0],
         [0, 0xff, 0xff, 0xff], [0xff, 0xff, 0xff, 0x7f], [0xff, 0xff, 0xff, 0xff, 0x07],
         [0xff, 0xff, 0xff, 0xff, 0x0f], [0xff, 0xff, 0xff, 0xff, 0xff],
     ]
 
-    @Test func `survives a hostile length wherever it stands`() {
+    @Test func `decoding never traps on an invalid length at any position`() {
         for it in Subjects.cases {
             let bytes = Subjects.random(it.schema, it.version, seed: 11).array
             for at in bytes.indices.prefix(60) {
@@ -80,7 +80,7 @@ struct HostileBytesTests {
         return bytes
     }
 
-    @Test func `refuses every truncation of a message`() {
+    @Test func `decoding rejects every truncation of a message`() {
         for it in Subjects.cases {
             let bytes = Subjects.random(it.schema, it.version, seed: 3)
             for length in 0..<min(bytes.count, 300) {
@@ -92,16 +92,16 @@ struct HostileBytesTests {
         }
     }
 
-    @Test func `refuses a count that the input cannot hold`() {
-        // Metadata v1: an array of topics that claims two billion.
+    @Test func `decoding rejects an array count larger than the remaining input`() {
+        // Metadata v1 with a topic array that declares two billion elements.
         var reader = ByteReader([0x7f, 0xff, 0xff, 0xff, 0, 0])
         #expect(throws: DecodeError.truncated(needed: 0x7fff_ffff, available: 2)) {
             _ = try MetadataRequest(from: &reader, version: 1)
         }
     }
 
-    @Test func `stops at its budget of elements`() {
-        // Metadata v9: topics of an empty name and an empty tagged section, two bytes each.
+    @Test func `decoding fails when the element budget is exceeded`() {
+        // Metadata v9 with two-byte topics: an empty name and an empty tagged section.
         var writer = ByteWriter()
         writer.unsignedVarint(30_001)
         writer.zeros(100_000)
@@ -111,7 +111,7 @@ struct HostileBytesTests {
         }
     }
 
-    @Test func `refuses null where the schema has none`() {
+    @Test func `decoding rejects null for a non-nullable field`() {
         var reader = ByteReader([0xff, 0xff, 0xff, 0xff])
         #expect(throws: DecodeError.unexpectedNull("MetadataRequest.Topics")) {
             _ = try MetadataRequest(from: &reader, version: 0)

@@ -2,8 +2,7 @@ import Bytes
 import Model
 import Wire
 
-/// Prints a message as JSON by looking at its stored properties: names and values as the struct has
-/// them, untouched by generated code.
+/// A JSON printer that reads a message's stored properties by reflection, independently of the generated code.
 enum MirrorDump {
     static func write(_ value: Any, to json: inout JSONWriter) {
         switch value {

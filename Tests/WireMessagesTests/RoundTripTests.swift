@@ -19,16 +19,16 @@ private func recode<M: WireMessage>(
     return (try message.encoded(version), reader.remaining, message)
 }
 
-@Suite("A message")
+@Suite("Message round trips")
 struct RoundTripTests {
-    @Test func `of defaults survives encoding and decoding at every version`() throws {
+    @Test func `a message with default values round-trips at every version`() throws {
         for it in Subjects.cases {
             let survives = try roundTrip(it.type.init(), it.version)
             #expect(survives, "\(it.name)")
         }
     }
 
-    @Test func `of random values is given back byte for byte at every version`() throws {
+    @Test func `a random message re-encodes to the same bytes at every version`() throws {
         var checked = 0
         for it in Subjects.cases {
             for seed in 0..<UInt64(12) {
@@ -42,7 +42,7 @@ struct RoundTripTests {
         #expect(checked > 5_000)
     }
 
-    @Test func `is refused at a version that does not exist`() {
+    @Test func `encoding and decoding reject an unsupported version`() {
         for type in Subjects.types {
             for version in [type.validVersions.lowerBound - 1, type.validVersions.upperBound + 1] {
                 #expect(throws: EncodeError.unsupportedVersion(version)) {
@@ -56,7 +56,7 @@ struct RoundTripTests {
         }
     }
 
-    @Test func `has the bytes that the independent codec gives it`() throws {
+    @Test func `the independent codec's golden encodings round-trip for every message`() throws {
         let path = Subjects.testDirectory + "/golden.txt"
         let golden = try String(contentsOfFile: path, encoding: .utf8)
         var checked: Set<String> = []
@@ -73,8 +73,8 @@ struct RoundTripTests {
         #expect(checked == Set(Subjects.cases.map(\.name)))
     }
 
-    /// Values by name for `independent_codec.py check`, if MARTLET_WIRE_DUMP names a file.
-    @Test func `can be dumped for the independent codec`() throws {
+    /// Writes field values by name for `independent_codec.py check` if MARTLET_WIRE_DUMP names a file.
+    @Test func `random messages are dumped for the independent codec when requested`() throws {
         guard let path = ProcessInfo.processInfo.environment["MARTLET_WIRE_DUMP"] else { return }
         var lines = ""
         for it in Subjects.cases {

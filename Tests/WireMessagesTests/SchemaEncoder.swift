@@ -2,16 +2,16 @@ import Bytes
 import Model
 import WireSchema
 
-/// Writes random messages straight from a schema, without the generated code: what the generated
-/// decoders are given, and what their encoders must give back byte for byte.
+/// A generator of random encoded messages that works directly from a schema, without the generated code. The generated
+/// decoders and encoders must round-trip its output byte for byte.
 struct SchemaEncoder {
     let message: Message
     let version: Int16
     var chance: PRNG
-    /// Chance, of 100, that something is null, and that a tagged field is present.
+    /// The probabilities, in percent, that a nullable field is null and that a tagged field is present.
     var nullPercent = 30
     var tagPercent = 50
-    /// Everything at its default, and no tagged fields.
+    /// If true, all fields have their default values and no tagged fields are written.
     var isPlain = false
 
     private var isFlexible: Bool { message.isFlexible(version) }
@@ -33,7 +33,7 @@ struct SchemaEncoder {
             var usual = ByteWriter()
             plain.encode(field, isTagged: true, to: &usual)
             let bytes = body.finish()
-            // What equals the default is left out of the section.
+            // A tagged field with its default value is omitted from the section.
             if bytes != usual.finish() { tagged.append((tag.number, bytes)) }
         }
         guard isFlexible else { return }

@@ -6,7 +6,7 @@ import Wire
 import WireMessages
 import WireSchema
 
-/// Everything generated, each with the schema it was generated from.
+/// All generated message types and the schemas they were generated from.
 enum Subjects {
     static let types: [any WireMessage.Type] =
         [RequestHeader.self, ResponseHeader.self]

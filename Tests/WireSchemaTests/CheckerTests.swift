@@ -1,7 +1,7 @@
 import Testing
 import WireSchema
 
-@Suite("The checker of schemas")
+@Suite("Schema checker")
 struct CheckerTests {
     @Test(arguments: [
         ("data A v0\n    B: int8\n    B: int8", 3, "field b is already at f:2"),
@@ -69,13 +69,15 @@ struct CheckerTests {
             "an API with no stable version"
         ),
     ])
-    func `reports what is wrong and where`(text: String, line: Int, reason: String?) throws {
+    func `the checker reports each schema error with its line`(
+        text: String, line: Int, reason: String?
+    ) throws {
         let errors = SchemaChecker.check([try SchemaParser.parse(text, file: "f")])
         let expected = reason.map { [SchemaError(SourceLocation(file: "f", line: line), $0)] } ?? []
         #expect(errors == expected)
     }
 
-    @Test func `compares files with each other`() throws {
+    @Test func `the checker reports API keys and names duplicated across files`() throws {
         let text = "api 1 A\nlisteners broker\nrequest v0\nresponse v0"
         let one = try SchemaParser.parse(text, file: "x/1.schema")
         let two = try SchemaParser.parse(text, file: "y/1.schema")
@@ -89,13 +91,13 @@ struct CheckerTests {
     }
 }
 
-@Suite("Rendered Swift")
+@Suite("Swift code generation")
 struct RendererTests {
     private func render(_ text: String) throws -> String {
         SwiftRenderer.messages(of: try SchemaParser.parse(text, file: "f"))
     }
 
-    @Test func `names properties by the house's rules`() throws {
+    @Test func `generated property names capitalize acronyms and escape keywords`() throws {
         let text = try render(
             "data A v0\n    TopicIds: [uuid]\n    NewIsr: [int32]\n    Isr: [int32]\n"
                 + "    Protocol: string"
@@ -105,13 +107,14 @@ struct RendererTests {
         }
     }
 
-    @Test func `types error codes and leaves other int16 fields raw`() throws {
+    @Test func `ErrorCode fields get the ErrorCode type and other int16 fields stay Int16`() throws
+    {
         let text = try render("data A v0\n    ErrorCode: int16\n    Epoch: int16 = -1")
         #expect(text.contains("public var errorCode: ErrorCode = .none"))
         #expect(text.contains("public var epoch: Int16 = -1"))
     }
 
-    @Test func `depends on its input alone`() throws {
+    @Test func `code generation is deterministic for the same schema`() throws {
         let schema = "data A v0\n    B: [C]\n        D: int8\n    E: [F]\n        G: int8"
         #expect(try render(schema) == render(schema))
     }

@@ -1,7 +1,7 @@
 import Testing
 import WireSchema
 
-@Suite("A schema file")
+@Suite("Schema parser")
 struct ParserTests {
     private let fetch = """
         # Reads records.
@@ -25,7 +25,7 @@ struct ParserTests {
             ErrorCode: int16
         """
 
-    @Test func `gives an API and its two messages`() throws {
+    @Test func `an API schema parses into the API, its request and its response`() throws {
         let file = try SchemaParser.parse(fetch, file: "fetch")
         #expect(file.api?.key == 1)
         #expect(file.api?.listeners == [.broker, .controller])
@@ -37,7 +37,7 @@ struct ParserTests {
         #expect(SchemaChecker.check([file]) == [])
     }
 
-    @Test func `gives fields the versions of what they stand in`() throws {
+    @Test func `fields inherit the versions of their enclosing message or struct`() throws {
         let fields = try SchemaParser.parse(fetch, file: "fetch").messages[0].fields
         #expect(fields[0].versions == VersionRange(4, 14))
         #expect(fields[0].about == ["Who asks."])
@@ -84,13 +84,14 @@ struct ParserTests {
             "a field after a common struct"
         ),
     ])
-    func `is refused at the line that is wrong`(text: String, line: Int, reason: String) {
+    func `the parser reports a syntax error with its line`(text: String, line: Int, reason: String)
+    {
         #expect(throws: SchemaError(SourceLocation(file: "f", line: line), reason)) {
             _ = try SchemaParser.parse(text, file: "f")
         }
     }
 
-    @Test func `has errors that an editor can follow`() {
+    @Test func `a schema error prints in the file and line format that editors recognize`() {
         let error = SchemaError(SourceLocation(file: "01_Fetch.schema", line: 7), "no")
         #expect(error.description == "01_Fetch.schema:7: error: no")
     }

@@ -11,9 +11,9 @@ private func bytes<M: WireMessage>(_ message: M, _ version: Int16) throws -> [UI
     return writer.finish().array
 }
 
-@Suite("An encoder")
+@Suite("Encoding rules")
 struct EncodingRulesTests {
-    @Test func `refuses a value that the version has no place for`() {
+    @Test func `encoding rejects a non-default value for a field that the version lacks`() {
         let replica = FetchRequest(replicaState: .init(replicaID: 3))
         #expect(throws: EncodeError.fieldNotInVersion("FetchRequest.ReplicaState", 14)) {
             _ = try bytes(replica, 14)
@@ -24,17 +24,17 @@ struct EncodingRulesTests {
         }
     }
 
-    @Test func `drops such a value silently where the schema allows it`() throws {
+    @Test func `encoding drops an ignorable field that the version lacks`() throws {
         #expect(try bytes(FetchRequest(rackID: "r"), 10) == bytes(FetchRequest(), 10))
     }
 
-    @Test func `refuses null where the version has none`() {
+    @Test func `encoding rejects null for a field that is not nullable in the version`() {
         #expect(throws: EncodeError.unexpectedNull("MetadataRequest.Topics")) {
             _ = try bytes(MetadataRequest(topics: nil), 0)
         }
     }
 
-    @Test func `refuses a text that no peer would take`() {
+    @Test func `encoding rejects a string longer than 32767 bytes`() {
         let name = String(repeating: "x", count: 32_768)
         for version in [Int16(1), 12] {
             let request = MetadataRequest(topics: [.init(name: Identifier(name))])
@@ -65,7 +65,7 @@ struct EncodingRulesTests {
         #expect(throws: DecodeError.invalidLength(32_769)) { try decode(invalidBytes: 10_923) }
     }
 
-    @Test func `writes unknown tagged fields back, in order`() throws {
+    @Test func `unknown tagged fields are encoded in ascending tag order`() throws {
         var header = ResponseHeader(correlationID: 1)
         header.unknownTaggedFields = [.init(tag: 9, data: [7]), .init(tag: 2, data: [])]
         #expect(try bytes(header, 1) == [0, 0, 0, 1, 2, 2, 0, 9, 1, 7])
@@ -74,7 +74,7 @@ struct EncodingRulesTests {
         #expect(throws: EncodeError.duplicateTag(2)) { _ = try bytes(header, 1) }
     }
 
-    @Test func `puts known and unknown tagged fields in one order`() throws {
+    @Test func `known and unknown tagged fields are merged in tag order`() throws {
         var request = FetchRequest(clusterID: "c")
         request.unknownTaggedFields = [.init(tag: 5, data: [1])]
         let encoded = try bytes(request, 12)
@@ -84,20 +84,20 @@ struct EncodingRulesTests {
     }
 }
 
-@Suite("A decoder like Kafka's")
+@Suite("Decoding rules")
 struct DecodingRulesTests {
-    @Test func `takes any negative length for null`() throws {
+    @Test func `any negative length decodes as null`() throws {
         var reader = ByteReader([0xff, 0xff, 0xff, 0xf0, 0])
         #expect(try MetadataRequest(from: &reader, version: 1).topics == nil)
     }
 
-    @Test func `repairs text that is not UTF-8`() throws {
+    @Test func `invalid UTF-8 decodes to the replacement character`() throws {
         var reader = ByteReader([0, 0, 0, 1, 0, 2, 0x61, 0xff])
         let topics = try MetadataRequest(from: &reader, version: 0).topics
         #expect(topics?.first?.name == "a\u{FFFD}")
     }
 
-    @Test func `refuses a known tagged field of another size than it claims`() {
+    @Test func `decoding rejects a known tagged field whose declared size is wrong`() {
         var reader = ByteReader([
             0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 1,
             1, 0, 9, 2, 0x63, 0, 0, 0, 0, 0, 0, 0, 0,
@@ -107,7 +107,7 @@ struct DecodingRulesTests {
         }
     }
 
-    @Test func `refuses a string longer than Kafka's longest`() {
+    @Test func `decoding rejects a string longer than 32767 bytes`() {
         var writer = ByteWriter()
         writer.unsignedVarint(40_001)
         writer.zeros(50_000)
@@ -118,12 +118,12 @@ struct DecodingRulesTests {
     }
 }
 
-@Suite("A metadata record")
+@Suite("Metadata record framing")
 struct MetadataRecordTests {
     private let topic = MetadataRecord.topic(
         TopicRecord(name: "t", topicID: UUID(high: 0, low: 1)))
 
-    @Test func `stands behind frame version, type and version`() throws {
+    @Test func `a metadata record is prefixed with its frame version, type and version`() throws {
         let framed = try topic.framed()
         #expect(framed.array == [1, 2, 0, 2, 0x74] + [UInt8](repeating: 0, count: 15) + [1, 0])
         #expect(try MetadataRecord(framed: framed) == topic)
@@ -131,7 +131,7 @@ struct MetadataRecordTests {
         #expect(topic.typeName == "TOPIC_RECORD")
     }
 
-    @Test func `is refused with another frame, an unknown type or bytes behind it`() throws {
+    @Test func `a metadata record with a bad version, type or trailing bytes is rejected`() throws {
         let framed = try topic.framed().array
         #expect(throws: DecodeError.invalidValue("frame version of a metadata record")) {
             _ = try MetadataRecord(framed: SharedBytes([2] + framed.dropFirst()))
@@ -145,7 +145,7 @@ struct MetadataRecordTests {
         #expect(throws: EncodeError.unsupportedVersion(1)) { _ = try topic.framed(version: 1) }
     }
 
-    @Test func `prints as Kafka's dump tools print it`() {
+    @Test func `a metadata record prints as the same JSON as in Kafka's dump tools`() {
         var json = JSONWriter()
         MetadataRecord.partitionChange(
             PartitionChangeRecord(
@@ -158,9 +158,9 @@ struct MetadataRecordTests {
     }
 }
 
-@Suite("The JSON writer")
+@Suite("JSON writer")
 struct JSONWriterTests {
-    @Test func `escapes text and encodes bytes`() {
+    @Test func `the JSON writer escapes strings and encodes bytes as base64`() {
         var json = JSONWriter()
         json.beginArray()
         json.string("a\"\\\n\u{1}ü")

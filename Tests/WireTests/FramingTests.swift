@@ -4,9 +4,10 @@ import Testing
 import Wire
 import WireMessages
 
-@Suite("A frame")
+@Suite("Request and response framing")
 struct FramingTests {
-    @Test func `of a request has its length, the old header and the body`() throws {
+    @Test func `a non-flexible request frame consists of length, version 1 header and body`() throws
+    {
         let frame = try encodeRequest(
             MetadataRequest(), version: 1, correlationID: 7, clientID: "me")
         #expect(
@@ -15,7 +16,7 @@ struct FramingTests {
             ])
     }
 
-    @Test func `of a flexible request keeps the client id's old length`() throws {
+    @Test func `a flexible request header keeps the int16 length of the client ID`() throws {
         let frame = try encodeRequest(
             ApiVersionsRequest(clientSoftwareName: "a", clientSoftwareVersion: "1"), version: 3,
             correlationID: 1, clientID: nil)
@@ -25,7 +26,7 @@ struct FramingTests {
             ])
     }
 
-    @Test func `of a request is read back by key and version`() throws {
+    @Test func `a request frame round-trips at every version`() throws {
         for version in FetchRequest.validVersions {
             let frame = try encodeRequest(
                 FetchRequest(maxBytes: 5), version: version, correlationID: 9, clientID: "c")
@@ -41,7 +42,7 @@ struct FramingTests {
         }
     }
 
-    @Test func `of a response is read back at every version`() throws {
+    @Test func `a response frame round-trips at every version`() throws {
         for version in MetadataResponse.validVersions {
             var message = MetadataResponse()
             message.controllerID = version >= 1 ? 3 : -1
@@ -53,11 +54,11 @@ struct FramingTests {
         }
     }
 
-    @Test func `of an ApiVersions response has the oldest header at every version`() throws {
+    @Test func `an ApiVersions response uses header version 0 at every version`() throws {
         for version in ApiVersionsResponse.validVersions {
             let frame = try encodeResponse(
                 ApiVersionsResponse(), version: version, correlationID: 1)
-            // Behind length and correlation id comes the error code at once.
+            // The error code directly follows the length and the correlation ID.
             #expect(frame.integer(at: 8, as: Int16.self) == 0)
             #expect(ApiKey.apiVersions.responseHeaderVersion(version) == 0)
         }
@@ -65,7 +66,7 @@ struct FramingTests {
         #expect(ApiKey.fetch.responseHeaderVersion(11) == 0)
     }
 
-    @Test func `of a refused ApiVersions request is read as version 0`() throws {
+    @Test func `an ApiVersions response with UNSUPPORTED_VERSION is decoded as version 0`() throws {
         let refusal = ApiVersionsResponse(
             errorCode: .unsupportedVersion,
             apiKeys: [.init(apiKey: 18, minVersion: 0, maxVersion: 2)])
@@ -78,7 +79,8 @@ struct FramingTests {
         #expect(other.message == ApiVersionsResponse())
     }
 
-    @Test func `of an unknown API is read with the old header`() throws {
+    @Test func `a request with an unknown API key is decoded with the non-flexible header`() throws
+    {
         var reader = ByteReader([0x7f, 0, 0, 9, 0, 0, 0, 1, 0, 1, 0x61])
         let header = try RequestHeader(request: &reader)
         #expect(header.apiKey.facts == nil)
@@ -87,9 +89,9 @@ struct FramingTests {
     }
 }
 
-@Suite("The table of API keys")
+@Suite("API key table")
 struct ApiKeyTests {
-    @Test func `knows names, versions and where an API is served`() throws {
+    @Test func `the API key table has each API's name, versions and listeners`() throws {
         let facts = try #require(ApiKey.createTopics.facts)
         #expect(facts.name == "CreateTopics")
         #expect(facts.versions == 2...7)
@@ -105,7 +107,7 @@ struct ApiKeyTests {
         #expect(ApiKey(rawValue: -1).facts == nil)
     }
 
-    @Test func `agrees with the messages`() {
+    @Test func `the API key table matches the generated request types`() {
         #expect(ApiKey.all.count == MessageCatalogue.requests.count)
         #expect(ApiKey.all.map(\.key) == ApiKey.all.map(\.key).sorted())
         for request in MessageCatalogue.requests {

@@ -3,16 +3,16 @@ internal import Model
 internal import Security
 internal import Telemetry
 
-/// What the client of one request may do.
+/// The authorization checks for the client of one request.
 struct Access: Sendable {
     let authorizer: Authorizer
-    /// As `User:ann`.
+    /// The client's principal, such as `User:ann`.
     let principal: Identifier
     /// The client's address.
     let host: Identifier
     let log: Log
 
-    /// Whether the client may do something to a resource. That it may not is noted, with a limit to the lines.
+    /// Whether the client may perform `operation` on a resource. A denial is logged, subject to rate limiting.
     func may(
         _ operation: AccessOperation, _ kind: AccessResourceKind, _ name: Identifier
     ) -> Bool {
@@ -21,13 +21,13 @@ struct Access: Sendable {
         return false
     }
 
-    /// The same for the cluster as a whole.
+    /// Whether the client may perform `operation` on the cluster. A denial is logged.
     func may(_ operation: AccessOperation) -> Bool {
         may(operation, .cluster, AccessResourceKind.clusterName)
     }
 
-    /// The same where the client did not ask for this resource, so that nothing is refused: what lists show, and what
-    /// is told of rights.
+    /// Like `may`, but does not log a denial. Used to filter listings and to compute authorized operations, where the
+    /// client did not request the resource.
     func isAllowed(
         _ operation: AccessOperation, _ kind: AccessResourceKind, _ name: Identifier
     ) -> Bool {
@@ -38,10 +38,11 @@ struct Access: Sendable {
         isAllowed(operation, .cluster, AccessResourceKind.clusterName)
     }
 
-    /// Whether it can be said what the client may do: super users may do everything, others what the rules say.
+    /// True if the client can be authorized now, because the ACLs are loaded or the client is a super user.
     var isKnown: Bool { authorizer.isComplete || authorizer.isSuperUser(principal) }
 
-    /// Whether the client may send records without being told twice: who may write anywhere may do so.
+    /// Whether the client may produce idempotently. That requires IDEMPOTENT_WRITE on the cluster or WRITE on any
+    /// topic.
     var mayWriteOnce: Bool {
         if isAllowed(.idempotentWrite) { return true }
         if authorizer.allowsSome(principal, from: host, to: .write, .topic) { return true }
@@ -99,7 +100,7 @@ extension Access {
 }
 
 extension RequestScope {
-    /// What the client may do; nil where everybody may do everything.
+    /// The authorization checks for this request's client. Nil if no authorizer is configured.
     var access: Access? {
         shard.authorizer.map {
             Access(
@@ -110,7 +111,7 @@ extension RequestScope {
 }
 
 extension NodeConfiguration {
-    /// What the node says of rights beside the rules; nil where everybody may do everything.
+    /// The authorizer settings, such as `super.users`. Nil if no authorizer is configured.
     var authorization: Authorizer.Settings? {
         guard settings.hasAuthorizer else { return nil }
         return Authorizer.Settings(

@@ -2,32 +2,32 @@ internal import Bytes
 internal import Model
 internal import Wire
 
-/// What stands between a request and its handler where there are access rules: the request is passed on without what
-/// its client may not do, and the answer gets the refusals.
+/// The authorization step that runs before an API's handler if an authorizer is configured. It removes unauthorized
+/// entries from the request and adds their errors to the response.
 ///
 /// A gate only removes entries from a request and appends their errors to the response. It never removes anything
 /// from a response, and never matches response entries to request entries. A handler that can return resources that
 /// the request did not name checks them itself (decision 0076).
 struct AccessGate: Sendable {
-    /// What of the request the handler gets to see; nil if it was answered.
+    /// Authorizes a request. Returns the scope for the handler, or nil if the gate has already responded.
     let pass: @Sendable (RequestScope, Access) throws(DecodeError) -> RequestScope?
 
-    /// Where in a message something stands.
+    /// A key path to a field of a message.
     typealias Path<Message, Value> = any WritableKeyPath<Message, Value> & Sendable
 
-    /// Everybody may, or the handler sees to it itself.
+    /// A gate that passes every request. The API needs no authorization, or its handler performs the checks.
     static let open = AccessGate { scope, _ in scope }
 
-    /// What becomes of a request.
+    /// The result of authorizing a request.
     enum Verdict<Response: ResponseMessage> {
-        /// As far as it was left, it is served.
+        /// The handler serves the request, and the response is sent unchanged.
         case passed
         /// The request is served, and the closure appends the errors of the entries that were removed.
         case amended(@Sendable (inout Response) -> Void)
         case refused(Response)
     }
 
-    /// A gate that may take parts out of the request.
+    /// Returns a gate that decodes the request and runs `check`, which may remove entries from it.
     static func checking<Request: RequestMessage>(
         _ type: Request.Type,
         _ check:
@@ -49,8 +49,8 @@ struct AccessGate: Sendable {
         }
     }
 
-    /// A gate that asks for a right to each element of a list. Those without it are taken out, and the answer gets a
-    /// refusal for each.
+    /// Returns a gate that authorizes each element of a list. It removes the unauthorized elements from the request and
+    /// appends an error result for each to the response.
     static func each<Request: RequestMessage, Part: Sendable, Result>(
         _ type: Request.Type, _ parts: Path<Request, [Part]>,
         _ results: Path<Request.Response, [Result]>,
@@ -64,7 +64,7 @@ struct AccessGate: Sendable {
         }
     }
 
-    /// A gate for one right to the cluster as a whole; the answer has one error code.
+    /// Returns a gate that requires `operation` on the cluster and reports a denial in the top-level error code.
     static func cluster<Request: RequestMessage>(
         _ type: Request.Type, _ operation: AccessOperation,
         _ code: Path<Request.Response, ErrorCode>
@@ -72,7 +72,7 @@ struct AccessGate: Sendable {
         cluster(type, operation) { $0[keyPath: code] = .clusterAuthorizationFailed }
     }
 
-    /// The same for an answer that also has a message.
+    /// Returns a gate that requires `operation` on the cluster and reports a denial with an error code and a message.
     static func cluster<Request: RequestMessage>(
         _ type: Request.Type, _ operation: AccessOperation,
         _ code: Path<Request.Response, ErrorCode>, _ message: Path<Request.Response, String?>
@@ -97,7 +97,7 @@ struct AccessGate: Sendable {
     }
 }
 
-/// A change of an answer on its way out.
+/// A modification that is applied to a response before it is encoded.
 protocol AnyAmendment: Sendable {
     func amend<Response: ResponseMessage>(_ response: Response) -> Response
 }
@@ -113,11 +113,11 @@ struct Amendment<Own: ResponseMessage>: AnyAmendment {
 }
 
 extension RequestScope {
-    /// What of the request its client may have served; nil if it was answered. Who forwards a request leaves that to
-    /// the controller.
+    /// Authorizes the request and returns the scope for its handler, or nil if the request is already complete. A
+    /// broker does not authorize requests that it forwards; the controller does.
     var passed: RequestScope? {
         get throws(DecodeError) {
-            // First of all, as most clusters have no rules and every request comes by.
+            // Check this first, because every request runs this code and most clusters have no authorizer.
             guard let access else { return self }
             let api = exchange.header.apiKey
             let isForwarded = exchange.listener.kind == .broker && api.facts?.isForwarded == true
@@ -133,13 +133,13 @@ extension RequestScope {
         }
     }
 
-    /// The node is starting and does not know the access rules. To a broker that forwards a request it is as if this
-    /// controller were not active yet; others find the connection closed, which clients take for a reason to ask again.
+    /// Rejects a request that arrives during startup, before the ACLs are loaded. A forwarding broker receives
+    /// NOT_CONTROLLER. Any other client is disconnected, which makes it retry.
     private func sendAway() {
         if exchange.isForwarded { exchange.redirect() } else { exchange.closeConnection() }
     }
 
-    /// The same request, as far as its client may have it served.
+    /// Returns a scope that holds the authorized part of the request and applies `amendment` to the response.
     fileprivate func limited(
         to request: any RequestMessage, _ amendment: (any AnyAmendment)?
     ) -> RequestScope {
@@ -152,7 +152,7 @@ extension RequestScope {
 }
 
 extension Array {
-    /// Takes out what is not allowed, and answers with it.
+    /// Removes the elements that fail `isAllowed` and returns them.
     mutating func takeOut(unless isAllowed: (Element) -> Bool) -> [Element] {
         var refused: [Element] = []
         var kept: [Element] = []

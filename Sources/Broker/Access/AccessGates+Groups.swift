@@ -3,7 +3,7 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// Rights to groups and what they have committed.
+/// Authorization of the group and committed offset APIs.
 extension AccessGate {
     static let groups: [ApiKey: AccessGate] = [
         .findCoordinator: .checking(FindCoordinatorRequest.self, passCoordinatorSearch),
@@ -71,7 +71,7 @@ extension AccessGate {
         .offsetFetch: .checking(OffsetFetchRequest.self, passOffsetFetch),
     ]
 
-    /// What members of a classic group ask.
+    /// Returns the gate for a membership request of the classic protocol, which requires READ on the group.
     private static func member<Request: RequestMessage>(
         _ type: Request.Type, _ group: Path<Request, Identifier>,
         _ code: Path<Request.Response, ErrorCode>

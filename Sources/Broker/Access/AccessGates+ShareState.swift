@@ -2,7 +2,7 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// Rights to the state of share partitions: only brokers ask for it.
+/// Authorization of the share coordinator APIs. Only brokers send them, so they require CLUSTER_ACTION.
 extension AccessGate {
     static let shareState: [ApiKey: AccessGate] = [
         .initializeShareGroupState: nodesOnly(InitializeShareGroupStateRequest.self),

@@ -2,7 +2,7 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// Rights to share groups and where they stand (KIP-932).
+/// Authorization of the share group and share group offset APIs (KIP-932).
 extension AccessGate {
     static let shareGroups: [ApiKey: AccessGate] = [
         .shareGroupHeartbeat: .checking(ShareGroupHeartbeatRequest.self) { request, _, access in

@@ -2,7 +2,8 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// Rights to streams groups (KIP-1071). Whoever joins one has it make topics too: see `GroupCoordinator.withTopics`.
+/// Authorization of the streams group APIs (KIP-1071). A joining member can also cause topic creation; see
+/// `GroupCoordinator.withTopics`.
 extension AccessGate {
     static let streamsGroups: [ApiKey: AccessGate] = [
         .streamsGroupHeartbeat: .checking(

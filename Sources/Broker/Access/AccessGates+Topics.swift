@@ -3,9 +3,9 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// Rights to topics and their records.
+/// Authorization of the topic and record APIs.
 extension AccessGate {
-    /// What reads and writes records.
+    /// The gates of the APIs that read and write records.
     static let records: [ApiKey: AccessGate] = [
         .produce: .checking(ProduceRequest.self) { request, scope, access in
             let id = request.transactionalID
@@ -26,7 +26,8 @@ extension AccessGate {
                 $0.responses += refused.map { .init($0, refusedFor: .topicAuthorizationFailed) }
             }
         },
-        // The handler asks for each partition, as sessions name them once; only nodes fetch from controllers.
+        // On a broker the handler authorizes each partition, because incremental fetches omit the partitions of their
+        // session. On a controller only nodes may fetch.
         .fetch: AccessGate { scope, access in
             guard scope.exchange.listener.kind == .controller, !access.may(.clusterAction) else {
                 return scope
@@ -83,7 +84,7 @@ extension AccessGate {
             }),
     ]
 
-    /// What shows and changes topics.
+    /// The gates of the APIs that describe, create and alter topics.
     static let topics: [ApiKey: AccessGate] = [
         // These two handlers authorize each topic against the metadata image from which they respond.
         .metadata: .open,
@@ -99,7 +100,7 @@ extension AccessGate {
                 }
             }
         },
-        // The controller asks, which alone knows what an id stands for.
+        // The controller authorizes each topic, because only it can reliably resolve topic IDs.
         .deleteTopics: .open,
         .createPartitions: .each(
             CreatePartitionsRequest.self, \.topics, \.results,
@@ -109,8 +110,9 @@ extension AccessGate {
 }
 
 extension Access {
-    /// Whether the client may do something to a topic that is named, or meant by its id. What does not exist is for the
-    /// handler to say, which must look it up in the same metadata: this loop's, in this turn.
+    /// Whether the client may perform `operation` on a topic that is given by name or by ID. An unknown ID passes, so
+    /// that the handler reports it. The handler must therefore use the same metadata image, on this event loop and in
+    /// this turn.
     func may(
         _ operation: AccessOperation, topic name: Identifier, _ id: UUID, _ scope: RequestScope
     ) -> Bool {

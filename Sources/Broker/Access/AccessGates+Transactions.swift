@@ -2,7 +2,7 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// Rights to transactional ids.
+/// Authorization of the transaction APIs.
 extension AccessGate {
     static let transactions: [ApiKey: AccessGate] = [
         .initProducerId: .checking(InitProducerIdRequest.self) { request, _, access in
@@ -68,11 +68,11 @@ extension AccessGate {
         .listTransactions: .open,
     ]
 
-    /// All partitions are enlisted or none.
+    /// Authorizes AddPartitionsToTxn. If any topic is unauthorized, no partition is added.
     @Sendable private static func passPartitions(
         _ request: inout AddPartitionsToTxnRequest, _ scope: RequestScope, _ access: Access
     ) -> Verdict<AddPartitionsToTxnResponse> {
-        // From v4 on brokers ask, for producers whom they have asked for their rights.
+        // Only brokers send v4 and later, on behalf of producers that they have already authorized.
         guard scope.exchange.version < 4 else {
             return access.may(.clusterAction)
                 ? .passed : .refused(.init(errorCode: .clusterAuthorizationFailed))

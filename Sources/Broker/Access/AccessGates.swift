@@ -3,12 +3,13 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// Which rights each API needs: Kafka's table of operations and resources, in one place. Who forwards a request does
-/// not ask; the controller does, for the client.
+/// The ACLs that each API requires, following Kafka's table of operations and resources. A broker does not authorize
+/// requests that it forwards. The controller authorizes them as the original client.
 extension AccessGate {
-    /// The gate of each API that is served.
+    /// The gate of each supported API.
     static let all: [ApiKey: AccessGate] = {
-        // Handlers of share groups ask for each partition, as sessions name them once; those of tokens, who asks first.
+        // The share fetch handlers authorize each partition, because requests omit the partitions of their session. The
+        // delegation token handlers first check how the client authenticated.
         var all: [ApiKey: AccessGate] = [
             .apiVersions: .open, .saslHandshake: .open, .saslAuthenticate: .open,
             .shareFetch: .open, .shareAcknowledge: .open,
@@ -24,13 +25,14 @@ extension AccessGate {
         return all
     }()
 
-    /// What is served before the access rules are known: without it they never would be.
+    /// The APIs that a node serves before it has loaded the ACLs. The node needs them to replicate the metadata log,
+    /// which contains the ACLs.
     static let quorum: Set<ApiKey> = [
         .apiVersions, .saslHandshake, .saslAuthenticate, .vote, .beginQuorumEpoch, .endQuorumEpoch,
         .fetch, .fetchSnapshot, .updateRaftVoter,
     ]
 
-    /// What administers the cluster as a whole.
+    /// The gates of the cluster administration APIs.
     private static let cluster: [ApiKey: AccessGate] = [
         .describeAcls: .cluster(DescribeAclsRequest.self, .describe, \.errorCode, \.errorMessage),
         .createAcls: .checking(CreateAclsRequest.self) { request, _, access in
@@ -137,7 +139,7 @@ extension AccessGate {
             }),
     ]
 
-    /// What only nodes ask of each other.
+    /// The gates of the inter-node APIs, which all require CLUSTER_ACTION.
     private static let nodes: [ApiKey: AccessGate] = [
         .vote: .cluster(VoteRequest.self, .clusterAction, \.errorCode),
         .beginQuorumEpoch: .cluster(BeginQuorumEpochRequest.self, .clusterAction, \.errorCode),
@@ -158,7 +160,7 @@ extension AccessGate {
 }
 
 extension Access {
-    /// Whether the client may do something to what has settings, by the number of its kind.
+    /// Whether the client may perform `operation` on a config resource. `kind` is the resource type from the request.
     fileprivate func may(
         _ operation: AccessOperation, ofKind kind: Int8, _ name: Identifier
     ) -> Bool {

@@ -1,8 +1,8 @@
 internal import Model
 
-/// What a client may do to a resource, as bit n for the operation of that number (KIP-430).
+/// The bit fields of authorized operations in responses (KIP-430). Bit n stands for the ACL operation with code n.
 enum AuthorizedOperations {
-    /// Where everybody may do everything.
+    /// All topic operations. This value and the next two apply if no authorizer is configured.
     static let topic = bits(topicOperations)
     static let cluster = bits(clusterOperations)
     static let group = bits(groupOperations)

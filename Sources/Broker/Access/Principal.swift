@@ -3,12 +3,12 @@ internal import InternalRecords
 internal import Model
 internal import Wire
 
-/// Who asks, as brokers tell controllers inside an Envelope (KIP-590).
+/// A client's principal, like Kafka's `KafkaPrincipal`. Brokers send it to the controller in an Envelope (KIP-590).
 struct Principal {
-    /// As in `User:ann`.
+    /// The principal type, such as `User` in `User:ann`.
     let type: Identifier
     let name: Identifier
-    /// Whether he has logged in by a delegation token.
+    /// True if the client authenticated with a delegation token.
     let isByToken: Bool
 
     init(_ text: Identifier, isByToken: Bool = false) {
@@ -22,7 +22,7 @@ struct Principal {
 
     var text: Identifier { "\(type):\(name)" }
 
-    /// Kafka's own form: a version, then the fields.
+    /// Decodes Kafka's serialized form: a 16-bit version followed by `DefaultPrincipalData`.
     init(serialized: SharedBytes) throws(DecodeError) {
         var reader = ByteReader(serialized)
         let version = try reader.int16()

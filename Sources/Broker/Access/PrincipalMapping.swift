@@ -1,9 +1,11 @@
 internal import Configuration
 internal import Patterns
 
-/// How the subject of a certificate becomes a user's name: `ssl.principal.mapping.rules` (KIP-371). The first rule that
-/// applies counts; `DEFAULT` takes the subject as it is, `RULE:pattern/replacement/` rewrites what its pattern matches
-/// as a whole, and `L` or `U` behind it changes the case.
+/// The rules that map a certificate subject to a user name (`ssl.principal.mapping.rules`, KIP-371), like Kafka's
+/// `SslPrincipalMapper`.
+///
+/// The first matching rule applies. `DEFAULT` returns the subject unchanged. `RULE:pattern/replacement/` rewrites a
+/// subject that matches the pattern in full, and a trailing `L` or `U` converts the result to lower or upper case.
 struct PrincipalMapping: Sendable {
     private static let setting = "ssl.principal.mapping.rules"
 
@@ -72,7 +74,7 @@ struct PrincipalMapping: Sendable {
         }
     }
 
-    /// What stands before the next slash that has no backslash before it.
+    /// Consumes and returns the text up to the next unescaped slash. Returns nil if there is no such slash.
     private static func field(_ rest: inout Substring) -> String? {
         var end = rest.startIndex
         while end < rest.endIndex, rest[end] != "/" {
@@ -85,8 +87,8 @@ struct PrincipalMapping: Sendable {
         return String(rest[..<end])
     }
 
-    /// A replacement as Java writes them: `$1` is a group, a backslash takes the next letter as it is. A number that no
-    /// group has is text.
+    /// Parses a replacement in Java's syntax: `$1` refers to a capture group, and a backslash escapes the next
+    /// character. A reference to a group that does not exist is literal text.
     private static func pieces(of replacement: String, groupCount: Int) -> [Piece] {
         var pieces: [Piece] = []
         var text = ""
@@ -104,7 +106,7 @@ struct PrincipalMapping: Sendable {
         return pieces + [.text(text)]
     }
 
-    /// As many digits as make the number of a group.
+    /// Consumes the longest run of digits that forms a valid capture group number, and returns that number.
     private static func group(_ rest: inout Substring, _ groupCount: Int) -> Int? {
         var found: Int?
         while let digit = rest.first?.wholeNumberValue {
@@ -116,7 +118,7 @@ struct PrincipalMapping: Sendable {
         return found
     }
 
-    /// The name for the subject of a certificate; nil if no rule applies.
+    /// Returns the user name for a certificate subject, or nil if no rule matches.
     func name(for subject: String) -> String? {
         for rule in rules {
             switch rule {

@@ -6,23 +6,23 @@ internal import Metadata
 internal import Model
 internal import Synchronization
 
-/// What the secret of delegation tokens makes of them, for all loops. Clients show a token's signature and not its
-/// id, and keys for a login take milliseconds to make, so all of it is made once.
+/// A cache of the HMACs and SCRAM keys of delegation tokens, shared by all event loops. Requests identify a token by
+/// its HMAC rather than its ID, and deriving SCRAM keys takes milliseconds, so both are computed only once.
 final class TokenKeys: Sendable {
     private struct Login: Hashable {
         let token: Identifier
         let mechanism: ScramMechanism
     }
 
-    /// The signatures of known tokens, both ways.
+    /// The HMACs of the known tokens, indexed by token ID and by HMAC.
     private struct Signatures {
         var ofTokens: [Identifier: SharedBytes] = [:]
         var tokens: [SharedBytes: Identifier] = [:]
-        /// Up to where the metadata's tokens are known.
+        /// The metadata position at which the indexes were built.
         var position = MetadataPosition.start
     }
 
-    /// Logins that are remembered; then it begins anew.
+    /// The maximum number of cached SCRAM keys. The cache is cleared when it reaches this size.
     static let loginsMax = 10_000
 
     private let secret: TokenSecret
@@ -35,7 +35,7 @@ final class TokenKeys: Sendable {
         try secret.signature(ofToken: id.text)
     }
 
-    /// What a login by a token is compared with.
+    /// Returns the SCRAM keys against which authentication with a token is verified.
     func keys(
         ofToken id: Identifier, _ mechanism: ScramMechanism
     ) throws(CryptographyError) -> ScramKeys {
@@ -49,13 +49,14 @@ final class TokenKeys: Sendable {
         return keys
     }
 
-    /// The id of the token with that signature; nil if no token has it.
+    /// Returns the ID of the token whose HMAC is `signature`, or nil if there is no such token.
     func token(
         signed signature: SharedBytes, in image: MetadataImage
     ) throws(CryptographyError) -> Identifier? {
         try signatures.withLock { known throws(CryptographyError) -> Identifier? in
             if let id = known.tokens[signature] { return id }
-            // It is of a token issued since, or of none; a look at all tokens for each wrong one would be dear.
+            // The HMAC is invalid or belongs to a new token. Scanning all tokens is expensive, so rebuild the indexes
+            // only if the metadata has changed.
             guard known.position != image.position else { return nil }
             var current = Signatures(position: image.position)
             for token in image.allDelegationTokens {
@@ -72,7 +73,7 @@ final class TokenKeys: Sendable {
 }
 
 extension BrokerSettings {
-    /// What delegation tokens are signed with; nil where there are none.
+    /// The secret that signs delegation tokens. Nil if delegation tokens are disabled.
     var tokenSecret: TokenSecret? {
         text("delegation.token.secret.key").flatMap { $0.isEmpty ? nil : TokenSecret($0) }
     }

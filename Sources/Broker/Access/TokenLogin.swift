@@ -5,12 +5,12 @@ internal import Metadata
 internal import Model
 internal import Ports
 
-/// What a SCRAM login with `tokenauth=true` is checked against: the user's name is a token's id, and the password the
-/// token's signature in base64 (KIP-48).
+/// The credential that verifies SCRAM authentication with `tokenauth=true`. The user name is the ID of a delegation
+/// token, and the password is the token's HMAC in Base64 (KIP-48).
 struct TokenLogin: Sendable {
-    /// Whose rights the client gets, as `User:ann`.
+    /// The token's owner, such as `User:ann`. The client is authorized as this principal.
     let owner: Identifier
-    /// From then on the login is worth nothing.
+    /// The time at which the token, and the session authenticated with it, expires.
     let expiry: Timestamp
     let keys: ScramKeys
     let salt: SharedBytes
@@ -18,8 +18,8 @@ struct TokenLogin: Sendable {
 }
 
 extension Shard {
-    /// What a login by the token of that id is checked against; nil if there is no such token, or not any more, and
-    /// where no secret is set that tokens could be signed with.
+    /// Returns the credential of a delegation token. Returns nil if the token is unknown or expired, or if
+    /// `delegation.token.secret.key` is not set.
     func tokenLogin(
         _ id: Identifier, _ mechanism: ScramMechanism
     ) throws(CryptographyError) -> TokenLogin? {

@@ -2,12 +2,12 @@ internal import LogStorage
 internal import Model
 internal import Telemetry
 
-/// What the cleaner of one loop tells.
+/// The metrics of one event loop's log cleaner.
 struct CleanerMetrics {
     private let dirtiest: Gauge
     private let longest: Gauge
     private let uncleanable: [DirectoryID: Gauge]
-    /// The dirtiest log of each directory, and the longest delay.
+    /// The highest dirty ratio and the longest compaction delay in each directory.
     private var needs: [DirectoryID: (ratio: Double, delay: Duration)] = [:]
     private let recopied: Gauge
     private let slowest: Gauge

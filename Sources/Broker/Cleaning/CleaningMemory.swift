@@ -1,15 +1,16 @@
 internal import Synchronization
 
-/// The memory that the compactions of a node share for their keys (`log.cleaner.dedupe.buffer.size`). Each takes its
-/// part when it begins, and gives it back at its end.
+/// The memory budget that a node's compactions share for their offset maps (`log.cleaner.dedupe.buffer.size`). Each
+/// compaction reserves a share when it starts and returns it when it ends.
 final class CleaningMemory: Sendable {
-    /// With less a compaction that could use more does not begin: it would have to read the log too often.
+    /// The smallest share, in bytes, for a compaction that needs more. A smaller map would require too many passes over
+    /// the log.
     static let shareMin = 1 << 20
 
     private let taken = Mutex(0)
 
-    /// Takes what a compaction could use, but leaves half of what is there to those that begin later. Nil if there is
-    /// next to nothing; the first always gets something.
+    /// Reserves up to `wanted` bytes, leaving half of the free memory for later compactions. Returns nil if too little
+    /// is free, unless no other compaction is running.
     func take(_ wanted: Int, of total: Int) -> Int? {
         taken.withLock { taken in
             let left = total > taken ? total - taken : 0

@@ -4,16 +4,17 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// Compacts the logs of one loop: finds the one most in need, has it done by its directory's background thread
-/// in steps of a megabyte, and puts the results in place. Lives on the loop.
+/// The log compactor of one event loop, like Kafka's `LogCleaner`. It selects the log that most needs compaction,
+/// compacts it on the directory's background thread in 1 MiB steps, and swaps in the new segments. Confined to the
+/// loop.
 ///
-/// In each directory one log of the loop is compacted at a time; when it is done the next is looked for at
-/// once, and when none is in need after `log.cleaner.backoff.ms`.
+/// Each loop compacts one log per directory at a time and selects the next as soon as that one is done. If no log needs
+/// compaction, it checks again after `log.cleaner.backoff.ms`.
 final class LogCleaner {
-    /// One log under way.
+    /// One compaction in progress.
     private final class Run {
         let partition: Partition
-        /// Where the log lies that is compacted; the partition may move on.
+        /// The directory of the log being compacted. The partition may move to another one in the meantime.
         let directory: LogDirectoryHandle
         private let log: PartitionLog
         let job: CleaningJob
@@ -34,8 +35,8 @@ final class LogCleaner {
             began = now
         }
 
-        /// The log is still the partition's. If not, its files went away under the job, which says
-        /// nothing of the disk.
+        /// True if the partition still uses this log. Otherwise the job's files were removed, and its errors do not
+        /// indicate a disk failure.
         var isCurrent: Bool { !partition.isOffline && partition.log === log }
     }
 
@@ -44,7 +45,7 @@ final class LogCleaner {
     private unowned let shard: Shard
     private var metrics: CleanerMetrics
     private var runs: [DirectoryID: Run] = [:]
-    /// Logs in which a batch is damaged, and where they lie: they are tried again when they are repaired.
+    /// The logs that contain a corrupt batch, with their directories. They are skipped until they are repaired.
     private var uncleanable: [PartitionKey: DirectoryID] = [:]
 
     init(shard: Shard) {
@@ -64,12 +65,12 @@ final class LogCleaner {
         }
     }
 
-    // MARK: Finding one
+    // MARK: Selecting a log
 
     private func look(in directory: LogDirectoryHandle) {
         guard runs[directory.id] == nil, !shard.isClosed else { return }
         guard !directory.isOffline, !directory.isFull else { return }
-        // Of those that are gone, or have moved, nothing is damaged any more.
+        // Drop the entries of replicas that were deleted or moved.
         uncleanable = uncleanable.filter { shard.partitions[$0]?.directory.id == $1 }
         var best: (partition: Partition, need: Dirtiness)?
         var (dirtiest, longest) = (0.0, Duration.zero)
@@ -87,7 +88,7 @@ final class LogCleaner {
         if let best { begin(best.partition, best.need) }
     }
 
-    /// What has waited too long goes first, then what is dirtiest.
+    /// Orders logs by how overdue their compaction is, then by dirty ratio.
     private static func isMoreUrgent(_ a: Dirtiness, than b: Dirtiness) -> Bool {
         (a.overdue, a.ratio) > (b.overdue, b.ratio)
     }
@@ -95,7 +96,7 @@ final class LogCleaner {
     private func need(of partition: Partition) -> Dirtiness? {
         guard let rules = partition.settings.cleaning, partition.role != .idle else { return nil }
         guard !partition.log.isCleaning, uncleanable[partition.key] == nil else { return nil }
-        // What was copied already could be a value, and what is dropped now its tombstone.
+        // Do not compact during a move. The copy could already contain a value whose tombstone would be dropped now.
         guard partition.future == nil else { return nil }
         do throws(LogError) {
             let log = partition.log
@@ -117,7 +118,7 @@ final class LogCleaner {
         let share = shard.node.cleaningMemory.take(
             need.mapBytes(loadFactor: loadFactor),
             of: settings.int("log.cleaner.dedupe.buffer.size"))
-        // It is looked for again soon.
+        // No memory is available. A later check selects the log again.
         guard let share else { return }
         let means = CleaningMeans(
             mapBytes: share, loadFactor: loadFactor,
@@ -134,10 +135,10 @@ final class LogCleaner {
         }
     }
 
-    /// The log's segments are whole again.
+    /// Allows a log to be compacted again after its corrupt segments were repaired.
     func repaired(_ key: PartitionKey) { uncleanable[key] = nil }
 
-    // MARK: Doing it
+    // MARK: Compacting
 
     private func step(_ run: Run) {
         let job = run.job
@@ -225,12 +226,12 @@ final class LogCleaner {
                 "milliseconds": took.inMilliseconds,
             ])
         shard.cluster?.run { $0.checkpointsWanted?() }
-        // Nothing goes while a log is compacted, and the next compaction may begin at once.
+        // Retention skips a log during compaction, so apply it now, before the next compaction can start.
         shard.removeOldSegments(of: partition)
         look(in: run.directory)
     }
 
-    /// It does not go on; what it has written is removed.
+    /// Aborts a compaction and deletes its output files.
     private func end(_ run: Run) {
         do throws(LogError) {
             try run.partition.log.cleaningFailed(run.job)
@@ -245,18 +246,18 @@ final class LogCleaner {
             do throws(LogError) {
                 try job.discard()
             } catch {
-                // The next start sweeps it.
+                // The next startup deletes the leftover files.
                 log.warn("compactionNotRemoved", ["directory": path, "cause": error])
             }
         }
     }
 
-    /// - Parameter place: up to where what was read is whole.
+    /// - Parameter place: The offset up to which the log was read without error.
     private func failed(_ partition: Partition, _ error: LogError, at place: Offset? = nil) {
         switch error {
         case .closed: break
         case .file where error.isNoSpace:
-            // What it had written is given back; it is tried again when there is room.
+            // The partial output is deleted. The compaction is retried when there is free space.
             shard.node.log.write(
                 .warn, "logNotCompacted", peer: partition.name.description, ["cause": error])
         case .file: partition.storageFailed(error)

@@ -6,17 +6,18 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// Gives the controller's mind the log, the clock and its callers. Lives on the metadata loop.
+/// The driver of the `Controller` state machine. It connects the state machine to the metadata log, the clock and the
+/// request handlers, like Kafka's `QuorumController`. Confined to the metadata loop.
 ///
-/// A request is decided at once, its records are appended, and the answer waits until they are committed. An
-/// answer without records waits for what it was read from. When leadership is lost, everybody who waits is
-/// told NOT_CONTROLLER: whether the change survives is then for the next leader's log to say.
+/// The driver processes a request immediately, appends the resulting records, and holds the response until they are
+/// committed. A response without records waits until the state that it read is committed. When this node loses
+/// leadership, all waiting requests fail with NOT_CONTROLLER. Their changes survive only if the next leader has them.
 final class ControllerDriver {
-    /// How long an answer waits for the quorum if the request does not say.
+    /// The default and maximum time that a response waits for a commit.
     static let patience = Duration.seconds(30)
-    /// Deadlines acted upon before other events of the loop get their turn.
+    /// The most expired deadlines that the driver processes before it yields to other events on the loop.
     static let roundsMax = 100
-    /// Until a deadline that could not be acted upon, mostly as the log took nothing, is tried again.
+    /// The backoff before the driver retries a deadline whose records could not be appended.
     static let retryPause = Duration.milliseconds(50)
 
     let loop: any Loop
@@ -25,15 +26,15 @@ final class ControllerDriver {
     private let log: Log
     private let metrics: ControllerMetrics
     private let bootstrap: [MetadataRecord]
-    /// Set before the first event.
+    /// The metadata log. Must be set before the first event.
     weak var records: (any RecordLog)?
     private var controller: Controller
-    /// What was wrong with the last decision that the controller's own check kept out of the log.
+    /// The error of the last operation whose records failed the controller's validation and were not appended.
     private(set) var wrongDecision: ControllerError?
     private var term: Term?
-    /// The log took nothing the last time: its disk is full.
+    /// True if the last append to the metadata log failed, typically because the disk is full.
     private var isUnwritable = false
-    /// When this node became the quorum's leader, until the controller is active.
+    /// The time at which this node became the quorum leader. Reset to nil once the controller is active.
     private var electedAt: Instant?
     /// Set if periodic no-op records are too rare to reveal that this controller was deposed. The quorum's own check
     /// cannot replace them, because its timeout backs off (decision 0077).
@@ -42,7 +43,7 @@ final class ControllerDriver {
     private var deadlineTimer: (id: TimerID, at: Instant)?
     private var parkedTimer: (id: TimerID, at: Instant)?
 
-    /// - Parameter bootstrap: what a new cluster's log begins with, as formatting laid it down.
+    /// - Parameter bootstrap: The initial records of a new cluster's log, written when the storage was formatted.
     init(
         _ settings: ControllerSettings, bootstrap: [MetadataRecord], loop: any Loop,
         logging: Logging, metrics: Metrics, seed: UInt64
@@ -55,31 +56,31 @@ final class ControllerDriver {
         controller = Controller(settings, seed: seed)
     }
 
-    /// Whether access rules have an effect.
+    /// True if an authorizer is configured, so that ACLs are enforced.
     var hasAuthorizer: Bool { controller.settings.broker.hasAuthorizer }
 
-    /// Whether this node decides for the cluster.
+    /// True if this node is the active controller.
     var isActive: Bool { controller.isActive }
 
-    /// The committed image, for whoever answers from the controller's side.
+    /// The committed metadata image, for request handlers on the controller.
     var image: MetadataImage { controller.committedImage }
 }
 
 // MARK: - The quorum
 
 extension ControllerDriver {
-    /// A snapshot replaces everything told before.
+    /// Replaces the controller's state with the contents of a snapshot.
     func snapshotLoaded(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
         controller.reset()
         committed(records, endingAt: position)
     }
 
-    /// A batch was committed; control batches come without records.
+    /// Replays a committed batch and sends the responses that waited for it. `records` is empty for a control batch.
     func committed(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
         do throws(ReplayError) {
             try controller.committed(records, endingAt: position)
         } catch {
-            // Going on would mean to decide about another cluster than the one the log describes.
+            // Crash, because the controller's state would otherwise diverge from the log.
             log.error(
                 "metadataReplayFailed", ["offset": position.lastOffset.rawValue, "cause": error])
             preconditionFailure("metadata at \(position.lastOffset.rawValue): \(error)")
@@ -88,7 +89,7 @@ extension ControllerDriver {
         for answer in parked.committed(through: position.lastOffset) { answer(nil) }
     }
 
-    /// The quorum has another leader or term.
+    /// Handles a change of the quorum's leader or term. An active controller resigns.
     func leadershipChanged(to leader: BrokerID?, in term: Term) {
         metrics.leadershipChanged(to: leader)
         electedAt = leader == controller.settings.nodeID ? loop.now : nil
@@ -100,9 +101,9 @@ extension ControllerDriver {
                 ?? "this node no longer leads the quorum, and no new leader is known")
     }
 
-    /// This node leads, and everything before its term was told.
+    /// Activates the controller once this node leads the quorum and has replayed all records of earlier terms.
     ///
-    /// - Parameter predecessor: what is known of the end of the leader before.
+    /// - Parameter predecessor: How the previous leadership ended, if known.
     func leadershipActive(in term: Term, after predecessor: LeaderEnd? = nil) {
         guard !controller.isActive else { return }
         self.term = term
@@ -141,7 +142,9 @@ extension ControllerDriver {
     static let notController = ControllerError(
         .notController, "The active controller is another one")
 
-    /// Checks, appends and accepts. NOT_CONTROLLER if the log took nothing, or leadership was lost over it.
+    /// Validates the records, appends them to the log and applies them to the controller's uncommitted state.
+    ///
+    /// - Throws: NOT_CONTROLLER if the append failed or leadership was lost during it.
     private func append(_ list: [MetadataRecord]) throws(ControllerError) {
         guard !list.isEmpty else { return }
         let versions = controller.image.recordVersions
@@ -178,12 +181,12 @@ extension ControllerDriver {
     typealias Decision<Value: Sendable> =
         (inout Controller, Instant) throws(ControllerError) -> ControllerResult<Value>
 
-    /// Decides, and completes once the decision is committed.
+    /// Runs a controller operation and calls `completion` once its records are committed.
     ///
     /// - Parameters:
-    ///   - patience: how long the caller waits for that.
-    ///   - late: the response when that time is over, made of the decided one and the error; without it the
-    ///     whole fails with the error.
+    ///   - patience: How long to wait for the commit.
+    ///   - late: Builds the response after a timeout from the operation's response and the error. If nil, a timeout
+    ///     fails the whole request.
     func decide<Value>(
         patience: Duration = patience, late: ((Value, ControllerError) -> Value)? = nil,
         _ decision: Decision<Value>,
@@ -245,15 +248,15 @@ extension ControllerDriver {
         controller.heartbeatResponseDelayed(to: beat.broker)
     }
 
-    /// The offset at which the next decision's first record will stand.
+    /// The offset that the next appended record will get.
     var nextOffset: Offset { records?.logEndOffset ?? .zero }
 
-    /// What the quorum says of itself; nothing while it is not there.
+    /// The quorum's voters and `kraft.version`. Empty while no metadata log is attached.
     var quorumMembership: QuorumMembership {
         records?.quorumMembership ?? QuorumMembership(kraftVersion: 0, voters: [])
     }
 
-    /// Has the quorum write a higher level of `kraft.version`, and completes once that is committed.
+    /// Upgrades `kraft.version` to `level` and calls `completion` once the change is committed.
     func raiseKRaftVersion(
         to level: Int16, patience: Duration, completion: @escaping (ControllerError?) -> Void
     ) {
@@ -272,8 +275,8 @@ extension ControllerDriver {
         after patience: Duration, _ answer: @escaping (ControllerError?) -> Void
     ) {
         guard let offset = controller.lastPendingOffset else {
-            // One that was deposed finds out by a no-op that is not committed. If none can be written, its answers to
-            // heartbeats would go on giving leases (decision 0010).
+            // A deposed controller normally finds out when its no-op record fails to commit. If it cannot write one, it
+            // must reject heartbeats, or its responses would keep extending broker leases (decision 0010).
             let mayBeDeposed = isUnwritable && records?.isFollowed != true
             answer(mayBeDeposed ? Self.notController : nil)
             return
@@ -311,9 +314,9 @@ extension ControllerDriver {
 // MARK: - Time
 
 extension ControllerDriver {
-    /// The connection on which the broker's last heartbeat came ended.
+    /// Handles the loss of the connection that carried the broker's last heartbeat.
     ///
-    /// - Parameter wasClosed: by the broker's side, in order.
+    /// - Parameter wasClosed: True if the broker's side closed the connection gracefully.
     func connectionLost(by broker: BrokerID, wasClosed: Bool) {
         guard controller.isActive else { return }
         log.info(
@@ -322,7 +325,8 @@ extension ControllerDriver {
         scheduleDeadline()
     }
 
-    /// Deadlines mostly move away, with each heartbeat: a timer that fires early is armed again then.
+    /// Arms the timer for the controller's next deadline. Heartbeats usually postpone that deadline, so an earlier
+    /// timer stays armed and is rescheduled when it fires.
     private func scheduleDeadline() {
         guard let next = controller.nextDeadline else { return }
         if let deadlineTimer {

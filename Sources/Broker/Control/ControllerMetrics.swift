@@ -5,9 +5,9 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// What a controller tells of itself, active or standing by. Written by the metadata loop.
+/// The metrics of an active or standby controller. Only the metadata loop updates them.
 final class ControllerMetrics {
-    /// Counting partitions walks all of them, so it is done at most so often.
+    /// The minimum interval between recounts, each of which iterates over all partitions.
     static let countInterval = Duration.seconds(1)
 
     private let loop: any Loop
@@ -59,7 +59,7 @@ final class ControllerMetrics {
     func operationTimedOut() { timedOut.add(1) }
     func heartbeatTimedOut() { timedOutHeartbeats.add(1) }
 
-    /// The active controller wrote records.
+    /// Updates the metrics after the active controller has appended `records`.
     func decided(_ records: [MetadataRecord], _ controller: Controller) {
         for record in records {
             guard case .partitionChange(let change) = record else { continue }
@@ -69,7 +69,7 @@ final class ControllerMetrics {
         applied.set(controller.image.position.lastOffset.rawValue)
     }
 
-    /// A batch was committed.
+    /// Updates the metrics after a batch is committed, and schedules a recount of brokers and partitions.
     func committed(_ records: [MetadataRecord], _ controller: Controller) {
         let position = controller.committedImage.position
         committed.set(position.lastOffset.rawValue)

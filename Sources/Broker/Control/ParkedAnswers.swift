@@ -1,16 +1,16 @@
 internal import Controller
 internal import Model
 
-/// Answers that wait until what they tell is committed, in the order in which it will be.
+/// A queue of controller responses that wait for a commit, in offset order, like Kafka's `DeferredEventQueue`.
 struct ParkedAnswers {
-    /// Answers that may wait at once; more requests are refused.
+    /// The most responses that can wait. The controller rejects further requests.
     static let countMax = 10_000
 
     private struct Entry {
-        /// Must be committed before the answer goes out.
+        /// The offset that must be committed before the response is sent.
         let offset: Offset
         let deadline: Instant
-        /// Nil once it was given too late.
+        /// The completion callback, or nil once the entry has timed out.
         var answer: ((ControllerError?) -> Void)?
     }
 
@@ -19,12 +19,12 @@ struct ParkedAnswers {
     var isFull: Bool { entries.count >= Self.countMax }
     var isEmpty: Bool { entries.isEmpty }
 
-    /// When the first answer becomes too late.
+    /// The earliest deadline of a waiting response.
     var nextDeadline: Instant? {
         entries.filter { $0.answer != nil }.map(\.deadline).min()
     }
 
-    /// `answer` gets nil once `offset` is committed, or the reason why that is not known.
+    /// Adds a response. `answer` receives nil once `offset` is committed, or an error if the outcome is unknown.
     mutating func park(
         until offset: Offset, deadline: Instant, _ answer: @escaping (ControllerError?) -> Void
     ) {
@@ -32,7 +32,7 @@ struct ParkedAnswers {
         entries.append(Entry(offset: offset, deadline: deadline, answer: answer))
     }
 
-    /// Takes out the answers that may go out now that `offset` is committed.
+    /// Removes and returns the callbacks that waited for offsets up to and including `offset`.
     mutating func committed(through offset: Offset) -> [(ControllerError?) -> Void] {
         let count = entries.prefix { $0.offset <= offset }.count
         guard count > 0 else { return [] }
@@ -41,7 +41,7 @@ struct ParkedAnswers {
         return ready
     }
 
-    /// Takes out the answers that are too late.
+    /// Removes and returns the callbacks whose deadline has passed.
     mutating func expired(at now: Instant) -> [(ControllerError?) -> Void] {
         var late: [(ControllerError?) -> Void] = []
         for index in entries.indices where entries[index].deadline <= now {
@@ -52,7 +52,7 @@ struct ParkedAnswers {
         return late
     }
 
-    /// Takes out all answers.
+    /// Removes and returns all callbacks.
     mutating func removeAll() -> [(ControllerError?) -> Void] {
         defer { entries = [] }
         return entries.compactMap(\.answer)

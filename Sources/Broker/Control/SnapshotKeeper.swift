@@ -2,28 +2,28 @@ internal import Metadata
 internal import Model
 internal import Ports
 
-/// Where snapshots of the metadata go. Used on the metadata loop only.
+/// The storage for metadata snapshots. Used only on the metadata loop.
 protocol SnapshotStore: AnyObject {
-    /// Where the newest snapshot ends; zero if there is none.
+    /// The end offset of the newest snapshot, or zero if there is no snapshot.
     var newestSnapshotEnd: Offset { get }
 
-    /// Bytes of the metadata log from `offset` to what is committed.
+    /// Returns the size in bytes of the committed metadata log from `offset` on.
     func committedBytes(from offset: Offset) -> Int64
 
-    /// Writes the image as a snapshot that ends after its position, away from the loop.
+    /// Writes a snapshot of `image` on a background thread. The snapshot includes the image's last offset.
     ///
-    /// - Parameter completion: runs on the loop; false if the disk refused.
+    /// - Parameter completion: Runs on the loop. Receives false if the write failed.
     func writeSnapshot(of image: MetadataImage, completion: @escaping (Bool) -> Void)
 }
 
-/// Makes snapshots in time: after so many bytes of records, or so much time, since the last one (raft.md §7).
-/// Every node does so for itself, controller or not. Lives on the metadata loop.
+/// The scheduler of metadata snapshots (KIP-630), like Kafka's `SnapshotGenerator`. It takes a snapshot when enough
+/// bytes or time have accumulated since the last one. Every broker and controller runs its own, on the metadata loop.
 ///
-/// An image is a persistent value, so taking one costs nothing; the disk's thread turns it into records.
+/// An image is an immutable value, so capturing it is free. The disk thread converts it to records.
 final class SnapshotKeeper {
-    /// How often it looks. A snapshot may be that late.
+    /// The interval between checks. A snapshot can be late by this much.
     static let checkInterval = Duration.seconds(1)
-    /// Pause after the disk refused one.
+    /// The backoff after a snapshot could not be written.
     static let retryPause = Duration.seconds(60)
 
     private let loop: any Loop
@@ -38,8 +38,8 @@ final class SnapshotKeeper {
 
     /// - Parameters:
     ///   - bytesMax: `metadata.log.max.record.bytes.between.snapshots`
-    ///   - interval: `metadata.log.max.snapshot.interval.ms`, nil for never by time
-    ///   - image: what is committed; nil at a point where no snapshot may be taken
+    ///   - interval: `metadata.log.max.snapshot.interval.ms`, or nil to disable time-based snapshots.
+    ///   - image: Returns the committed image, or nil at a point where a snapshot is not allowed.
     init(
         loop: any Loop, store: any SnapshotStore, bytesMax: Int64, interval: Duration?,
         image: @escaping () -> MetadataImage?

@@ -1,13 +1,13 @@
 internal import Model
 
-/// Which snapshots of the metadata may go (raft.md §7): the oldest ones while log and snapshots together are
-/// too large, and those that are too old; never the newest.
+/// The retention policy for metadata snapshots. The oldest snapshot is deleted while it exceeds the age limit, or while
+/// the log and the snapshots together exceed the size limit. The newest snapshot is always kept.
 struct SnapshotRetention {
     /// A snapshot on disk.
     struct Snapshot: Hashable {
         let id: OffsetAndEpoch
         let bytes: Int64
-        /// When its last record was written.
+        /// The timestamp of the last record that the snapshot includes.
         let timestamp: Timestamp
     }
 
@@ -16,11 +16,11 @@ struct SnapshotRetention {
     /// `metadata.max.retention.ms`; nil for no limit.
     let age: Duration?
 
-    /// How many of the oldest `snapshots` may go.
+    /// Returns how many of the oldest `snapshots` can be deleted.
     ///
     /// - Parameters:
-    ///   - snapshots: oldest first
-    ///   - logBytes: size of the metadata log that a node would keep with the oldest snapshot at that index
+    ///   - snapshots: The snapshots on disk, oldest first.
+    ///   - logBytes: Returns the size of the retained metadata log if the snapshot at the given index were the oldest.
     func removable(
         of snapshots: [Snapshot], now: Timestamp, logBytes: (Int) -> Int64
     ) -> Int {

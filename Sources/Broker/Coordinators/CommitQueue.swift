@@ -1,10 +1,10 @@
 internal import Model
 internal import Ports
 
-/// What waits until the writes of a coordinator are committed: answers leave when everything they rest on is, their own
-/// write or the last one of their key. Lives on the partition's loop.
+/// A queue of callbacks that wait for a coordinator's writes to be committed, like Kafka's `DeferredEventQueue`. A
+/// response waits for its own write, or for the last write to its key. Confined to the partition's loop.
 final class CommitQueue {
-    /// Requests that may wait at once, in one partition; more are sent away.
+    /// The most requests that can wait in one partition. The coordinator rejects further requests.
     static let waitingMax = 100_000
 
     /// The limit for an extended write timeout.
@@ -21,9 +21,9 @@ final class CommitQueue {
     private let loop: any Loop
     private let patience: Duration
     private var waiting: [Entry] = []
-    /// Keys with writes that are not committed, and where the last one ends.
+    /// The end offset of the last write to each key that may have uncommitted writes.
     private var lastWrites: [Identifier: Offset] = [:]
-    /// Where the last write of all ends.
+    /// The end offset of the last write to any key.
     private var lastWrite = Offset.zero
     private var isDrainArmed = false
     private var timer: TimerID?
@@ -39,20 +39,20 @@ final class CommitQueue {
         self.patience = patience
     }
 
-    /// A write about `key` is in the log, up to `end`.
+    /// Records that a write to `key` was appended and ends at offset `end`.
     func wrote(_ key: Identifier, upTo end: Offset) {
         lastWrites[key] = end
         lastWrite = max(lastWrite, end)
     }
 
-    /// Runs `done` when everything below `required` is committed; with COORDINATOR_NOT_AVAILABLE if that takes too long
-    /// for who waits, with NOT_COORDINATOR if the leadership ends before.
+    /// Calls `done` when all offsets below `required` are committed. Passes COORDINATOR_NOT_AVAILABLE after a timeout,
+    /// and NOT_COORDINATOR if leadership is lost first. `isPatient` disables the timeout.
     func wait(
         for required: Offset, isPatient: Bool = false, _ done: @escaping (ErrorCode) -> Void
     ) {
         let timeout = max(patience, min(slowLatency * 2, Self.timeoutMax))
         let deadline = isPatient ? Instant.distantFuture : loop.now + timeout
-        // Mostly at the end; a reader may wait for an earlier write than the last.
+        // The entry usually belongs at the end, but a read may wait for an earlier write than the last one.
         var place = waiting.count
         while place > 0, waiting[place - 1].required > required { place -= 1 }
         waiting.insert(
@@ -61,7 +61,7 @@ final class CommitQueue {
         if required <= log.highWatermark { highWatermarkMoved() }
     }
 
-    /// The same for all that is known of `key` (nil: of all keys); at once if it is committed.
+    /// Calls `done` when all writes to `key` (to all keys if nil) are committed, or immediately if they already are.
     func whenCommitted(_ key: Identifier?, _ done: @escaping (ErrorCode) -> Void) {
         let last = key.map { lastWrites[$0] } ?? lastWrites.values.max()
         if let last, last > log.highWatermark {
@@ -71,12 +71,12 @@ final class CommitQueue {
         }
     }
 
-    /// Whether all that is known of `key` is committed.
+    /// Returns true if all writes to `key` are committed.
     func isCommitted(_ key: Identifier) -> Bool {
         lastWrites[key].map { $0 <= log.highWatermark } ?? true
     }
 
-    /// Called by the partition. What waited goes on at the end of the turn.
+    /// Schedules the completion of committed entries for the end of this loop iteration. Called by the partition.
     func highWatermarkMoved() {
         guard !isDrainArmed, !waiting.isEmpty || overdue != nil else { return }
         isDrainArmed = true
@@ -96,7 +96,7 @@ final class CommitQueue {
             let latency = max(loop.now - first.since, slowLatency / 2)
             slowLatency = latency * 2 > patience ? latency : .zero
         }
-        // Nobody need wait for a write that is not committed: who asks later must.
+        // Keep uncommitted writes even if no request waits for them, because a later read must wait.
         if lastWrite <= committed {
             lastWrites.removeAll(keepingCapacity: true)
         } else if lastWrites.count > 2 * waiting.count + 64 {
@@ -114,7 +114,7 @@ final class CommitQueue {
         }
     }
 
-    /// Writes that the other replicas do not confirm in time: nobody knows what will become of them.
+    /// Fails the entries whose writes were not replicated in time. These writes may still be committed later.
     private func giveUp() {
         let now = loop.now
         let late = waiting.filter { $0.deadline <= now }
@@ -124,7 +124,7 @@ final class CommitQueue {
         armTimer()
     }
 
-    /// The leadership is over.
+    /// Fails all waiting entries with NOT_COORDINATOR after leadership is lost.
     func close() {
         if let timer { loop.disarm(timer) }
         timer = nil

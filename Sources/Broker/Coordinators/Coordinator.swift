@@ -1,20 +1,21 @@
 internal import Model
 internal import Ports
 
-/// Who answers for a partition of an internal topic, for one leadership of it.
+/// A group, transaction or share coordinator for one partition of an internal topic, valid for one leader epoch.
 protocol Coordinator: AnyObject, SendableMetatype {
     var shard: Shard { get }
-    /// Nil if requests are served, else what they are told.
+    /// The error that requests currently receive, or nil if the coordinator serves them.
     var refusal: ErrorCode? { get }
-    /// Tells what requests are told, nil if they are served: once the log has been read, or when that takes too long.
+    /// Calls `body` with `refusal` once the log is loaded, or earlier if loading takes too long.
     func whenLoaded(_ body: @escaping (ErrorCode?) -> Void)
-    /// Reads the partition, and then serves.
+    /// Loads the partition's log and then starts to serve requests.
     func load()
     func highWatermarkMoved()
 }
 
 extension Coordinator {
-    /// Begins to answer for `partition`, in a turn of its own: this one may make many leaders.
+    /// Attaches the coordinator to `partition`. Loading starts in a later loop iteration, because the current one may
+    /// make this broker the leader of many partitions.
     func begin(at partition: Partition) {
         partition.coordinator = self
         let bound = LoopBound(self, on: shard.loop)
@@ -22,14 +23,14 @@ extension Coordinator {
     }
 }
 
-/// What is told from memory needs more than the leadership that the broker knows of: a process that was stopped, or
-/// cut off, may have been replaced. What is written first needs nothing, for it is not committed then.
+/// Lease checks for responses that are served from memory. A paused or partitioned broker may have been replaced as
+/// coordinator without knowing it. Writes need no check, because a replaced coordinator cannot commit them.
 extension Coordinator {
-    /// Whether nobody else can have become the coordinator, with or without our knowing. The lease alone does not tell:
-    /// a broker that was replaced gets another one.
+    /// True if no other broker can have become the coordinator. The lease alone is not enough, because a replaced
+    /// broker later obtains a new lease.
     var isTrusted: Bool { refusal == nil && shard.node.lease.isHeld(at: shard.loop.now) }
 
-    /// Runs `body` once the coordinator is trusted, with NOT_COORDINATOR if it does not come to be.
+    /// Calls `body` once `isTrusted` is true, or with NOT_COORDINATOR if it does not become true.
     func whenTrusted(_ body: @escaping (ErrorCode) -> Void) {
         shard.whenLeased(unless: { [weak self] in self.map { $0.refusal != nil } ?? true }) {
             body($0 ? .none : .notCoordinator)

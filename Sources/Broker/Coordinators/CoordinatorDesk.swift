@@ -3,22 +3,22 @@ internal import Coordination
 internal import Model
 internal import Ports
 
-/// What the household of every coordinator has, whatever it coordinates: the log of one leadership, the requests that
-/// wait for their answers, and a timer. Lives on the partition's loop.
+/// The runtime that all coordinator types share, like Kafka's `CoordinatorRuntime`. It holds the log for one leader
+/// epoch, the pending requests and a timer. Confined to the partition's loop.
 ///
-/// Answers leave when everything they rest on is committed: those of a write with it, others behind the last write of
-/// their key.
+/// A response is sent only when the state that it depends on is committed. A write waits for its own records, and a
+/// read waits for the last write to its key.
 final class CoordinatorDesk<Reply> {
     private enum State {
         case loading
         case active
         /// The log could not be read.
         case failed
-        /// The leadership is over.
+        /// This broker no longer leads the partition.
         case closed
     }
 
-    /// A request that was not answered yet.
+    /// A request that awaits its response.
     private struct Asked {
         let key: Identifier
         let answer: (Reply) -> Void
@@ -35,8 +35,8 @@ final class CoordinatorDesk<Reply> {
     private var timer: (id: TimerID, due: Instant)?
 
     /// - Parameters:
-    ///   - patience: how long a request waits for a commit.
-    ///   - refuse: an error as an answer.
+    ///   - patience: How long a request waits for a commit.
+    ///   - refuse: Builds an error response.
     init(
         _ partition: Partition, epoch: LeaderEpoch, patience: Duration,
         refuse: @escaping (ErrorCode) -> Reply
@@ -48,7 +48,7 @@ final class CoordinatorDesk<Reply> {
         self.refuse = refuse
     }
 
-    /// Nil if requests are served, else what they are told.
+    /// The error that requests currently receive, or nil if the coordinator serves them.
     var refusal: ErrorCode? {
         switch state {
         case .loading: .coordinatorLoadInProgress
@@ -57,8 +57,7 @@ final class CoordinatorDesk<Reply> {
         }
     }
 
-    /// Calls `body` with what requests are told, nil if they are served. While the log is being read it waits for that,
-    /// for a moment.
+    /// Calls `body` with `refusal`. While the log is loading, the call is delayed by up to `EarlyRequests.patience`.
     func whenLoaded(_ body: @escaping (ErrorCode?) -> Void) {
         let isWaiting = isLoading && early.add { [self] in body(refusal) }
         if !isWaiting { body(refusal) }
@@ -67,9 +66,9 @@ final class CoordinatorDesk<Reply> {
     var isLoading: Bool { if case .loading = state { true } else { false } }
     var isActive: Bool { if case .active = state { true } else { false } }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
-    /// Reads the log, and calls `serve` with how much that was and how long it took.
+    /// Loads the log, and then calls `serve` with the number of bytes read and the elapsed time.
     func load(
         each: @escaping (CoordinatorLog.Entry) throws(DecodeError) -> Void,
         failed: @escaping (CoordinatorLog.LoadError) -> Void,
@@ -80,7 +79,8 @@ final class CoordinatorDesk<Reply> {
             guard let self, self.isLoading else { return }
             switch result {
             case .success(let read):
-                // Another leader may not have the end of it, and what was told of it would go back.
+                // Wait until the loaded records are committed. Otherwise a later leader could lack state that clients
+                // have already seen.
                 self.commits.wait(for: read.end, isPatient: true) { [weak self] error in
                     guard let self, self.isLoading, error == .none else { return }
                     self.state = .active
@@ -96,7 +96,7 @@ final class CoordinatorDesk<Reply> {
         }
     }
 
-    /// The leadership is over: whoever waits must ask the next coordinator.
+    /// Fails all pending requests with NOT_COORDINATOR after leadership is lost.
     func close() {
         state = .closed
         if let timer { loop.disarm(timer.id) }
@@ -110,7 +110,8 @@ final class CoordinatorDesk<Reply> {
 
     // MARK: Requests
 
-    /// Notes who waits for an answer about `key`, and gives it a name; nil if too many do, who are sent away.
+    /// Registers a request for `key` and returns its ticket. If too many requests are pending, responds with
+    /// COORDINATOR_NOT_AVAILABLE and returns nil.
     func take(_ key: Identifier, _ answer: @escaping (Reply) -> Void) -> Ticket? {
         guard asked.count < CommitQueue.waitingMax else {
             answer(refuse(.coordinatorNotAvailable))
@@ -122,10 +123,10 @@ final class CoordinatorDesk<Reply> {
         return ticket
     }
 
-    /// What a request that was not answered yet is about.
+    /// Returns the key of a pending request.
     func subject(of ticket: Ticket) -> Identifier? { asked[ticket]?.key }
 
-    /// Answers behind the last write of what the request is about.
+    /// Sends the response once the last write to the request's key is committed.
     func deliver(_ ticket: Ticket, _ reply: Reply) {
         guard let key = asked[ticket]?.key else { return }
         guard !commits.isCommitted(key) else {
@@ -135,14 +136,14 @@ final class CoordinatorDesk<Reply> {
         commits.whenCommitted(key) { [weak self] in self?.answer(ticket, reply, unless: $0) }
     }
 
-    /// Answers now, with the error if there is one.
+    /// Sends `reply` immediately, or an error response if `error` is set.
     func answer(_ ticket: Ticket, _ reply: Reply, unless error: ErrorCode = .none) {
         asked.removeValue(forKey: ticket)?.answer(error == .none ? reply : refuse(error))
     }
 
     // MARK: Time
 
-    /// Has `body` run at `next`, or at an earlier time that was asked for before.
+    /// Schedules `body` for `next`, unless a timer is already set for that time or earlier.
     func arm(at next: Instant?, _ body: @escaping () -> Void) {
         guard isActive, let next else { return }
         if let timer {

@@ -8,18 +8,18 @@ internal import Ports
 internal import Records
 internal import Wire
 
-/// The log of a coordinator's partition, for one leadership of it: read from the start, appended to, and watched
-/// until what was appended is committed. Lives on the partition's loop.
+/// A coordinator's view of its partition's log during one leader epoch. It loads the log, appends to it and exposes the
+/// high watermark. Confined to the partition's loop.
 final class CoordinatorLog {
-    /// Bytes read in one turn of the loop while the log is loaded.
+    /// The number of bytes to load in one loop iteration.
     static let stepBytes = 512 << 10
 
-    /// Why the log cannot be loaded.
+    /// An error that prevents the log from being loaded.
     enum LoadError: Error {
         case log(LogError)
         case batch(RecordBatchError)
         case record(Offset, DecodeError)
-        /// The leadership has ended meanwhile: nobody needs it any more.
+        /// Leadership was lost during the load.
         case overtaken
     }
 
@@ -37,10 +37,10 @@ final class CoordinatorLog {
 
     private var loop: any Loop { partition.shard.loop }
 
-    /// Whether this is still the leadership it was made for.
+    /// True while the partition is online and this broker leads it in `epoch`.
     var isCurrent: Bool { !partition.isOffline && partition.leader?.leaderEpoch == epoch }
 
-    /// Runs what takes long away from the loop. False if too much waits already.
+    /// Runs slow work on a background thread. Returns false if the work queue is full.
     func inBackground(_ body: @escaping @Sendable () -> Void) -> Bool {
         let node = partition.shard.node
         return node.coordinatorWork.perform(
@@ -52,21 +52,21 @@ final class CoordinatorLog {
 
     // MARK: Loading
 
-    /// What was read: how much, and where it ends.
+    /// The size and the end offset of the loaded log.
     struct Loaded {
         let bytes: Int
         let end: Offset
     }
 
-    /// Something in the log.
+    /// A record or a transaction marker read from the log.
     enum Entry {
-        /// A record, and whose transaction it is a part of.
+        /// A record, with its producer ID if it is transactional.
         case record(Record, in: ProducerID?)
-        /// A transaction's end.
+        /// A commit or abort marker.
         case end(ProducerID, isCommit: Bool)
     }
 
-    /// Reads what is in the log now, a step each turn. It may not be committed yet.
+    /// Reads the log up to its current end, one chunk per loop iteration. The records may not be committed yet.
     func load(
         each: @escaping (Entry) throws(DecodeError) -> Void,
         done: @escaping (Result<Loaded, LoadError>) -> Void
@@ -101,11 +101,11 @@ final class CoordinatorLog {
         }
     }
 
-    /// Reads some batches. Nil for the next offset when there is nothing more.
+    /// Reads up to `stepBytes` of batches. Returns the next offset (nil if no batch was read) and the bytes read.
     private func read(
         from: Offset, to end: Offset, _ each: (Entry) throws(DecodeError) -> Void
     ) throws(LoadError) -> (Offset?, Int) {
-        // What retention takes away meanwhile is not missed: the log goes on behind it.
+        // Retention may advance the log start offset during the load. Continue from the new start.
         let from = max(from, partition.log.logStartOffset)
         let bytes: SharedBytes
         do throws(LogError) {
@@ -165,8 +165,8 @@ final class CoordinatorLog {
 
     // MARK: Appending
 
-    /// Appends one batch, as a part of the transaction of `producer` if there is one; answers the offset that must be
-    /// committed before anybody is told of it.
+    /// Appends one batch, which is transactional if `producer` is set. Returns the offset that the high watermark must
+    /// reach before the write is acknowledged.
     ///
     /// Encoding stops as soon as the batch exceeds the size limit. After any failure the log is unchanged.
     func append<Change>(
@@ -180,7 +180,7 @@ final class CoordinatorLog {
             options.isTransactional = true
             options.producerID = producer.id
             options.producerEpoch = producer.epoch
-            // As Kafka writes it; nobody looks at a coordinator's numbers.
+            // Kafka also writes 0. Sequence numbers of coordinator writes are not validated.
             options.baseSequence = 0
         }
         var builder = RecordBatchBuilder(options)
@@ -215,13 +215,13 @@ final class CoordinatorLog {
     }
 }
 
-/// What a client of a coordinator is told of a write that did not happen.
+/// The error that a coordinator returns to the client when a write fails.
 struct CoordinatorError: Error, Equatable {
     let code: ErrorCode
 
     init(_ code: ErrorCode) { self.code = code }
 
-    /// The log's error in the words of a coordinator.
+    /// Maps a log append error to the corresponding coordinator error.
     init(ofAppend error: ErrorCode) {
         switch error {
         case .notEnoughReplicas, .notEnoughReplicasAfterAppend, .requestTimedOut,

@@ -1,10 +1,10 @@
 internal import Ports
 internal import Synchronization
 
-/// The threads on which coordinators have things worked out that take long: targets of large groups, and matches of
-/// patterns (`group.coordinator.background.threads`). They begin when they are first needed. From any loop.
+/// The thread pool for slow coordinator work (`group.coordinator.background.threads`): target assignments of large
+/// groups and regular expression matching. Threads start on first use. Safe to call from any loop.
 final class CoordinatorWork: Sendable {
-    /// Pieces of work that may wait, or go on, at once; more are refused.
+    /// The most tasks that can be queued or running. Further tasks are rejected.
     static let waitingMax = 1_000
 
     private let threadCount: Int
@@ -13,11 +13,11 @@ final class CoordinatorWork: Sendable {
 
     init(threads: Int) { threadCount = max(1, threads) }
 
-    /// Pieces of work that wait or go on.
+    /// The number of queued or running tasks.
     var count: Int { waiting.load(ordering: .relaxed) }
 
-    /// Runs `body` for a partition's coordinator, after what was asked for on its thread before. False if too much
-    /// waits already.
+    /// Queues `body` on the thread assigned to `partition`, which runs tasks in order. Returns false if the pool is
+    /// full.
     func perform(
         for partition: Int32, _ files: any FileSystem, in directory: String,
         _ body: @escaping @Sendable () -> Void

@@ -1,12 +1,12 @@
 internal import Model
 internal import Ports
 
-/// Requests that come while a coordinator still reads its log. They wait for a moment: mostly that is done at once, and
-/// a client that is sent away comes back much later. Lives on the partition's loop.
+/// A queue of requests that arrive while a coordinator loads its log. They wait briefly, because loading is usually
+/// fast and a rejected client backs off for much longer. Confined to the partition's loop.
 final class EarlyRequests {
-    /// How many may wait; more are sent away.
+    /// The most requests that can wait. Further requests are rejected.
     static let waitingMax = 10_000
-    /// How long the first of those that wait does so, and with it all others.
+    /// The time after the first request's arrival at which all waiting requests are released.
     static let patience = Duration.milliseconds(200)
 
     private let loop: any Loop
@@ -15,7 +15,7 @@ final class EarlyRequests {
 
     init(on loop: any Loop) { self.loop = loop }
 
-    /// Has `body` called by `answer`, or when the patience is over. False if too many wait.
+    /// Queues `body` until `answer()` is called or the timeout expires. Returns false if the queue is full.
     func add(_ body: @escaping () -> Void) -> Bool {
         guard waiting.count < Self.waitingMax else { return false }
         waiting.append(body)
@@ -27,7 +27,7 @@ final class EarlyRequests {
         return true
     }
 
-    /// Nobody waits any longer; in the order in which they came.
+    /// Releases all waiting requests in arrival order.
     func answer() {
         if let timer { loop.disarm(timer) }
         timer = nil

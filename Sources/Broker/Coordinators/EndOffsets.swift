@@ -5,10 +5,10 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// Learns from the leaders of partitions, on this broker and on others, where readers come to the end. Lives on one
-/// loop.
+/// A client that looks up the end offsets (high watermarks) of partitions from their local or remote leaders. Confined
+/// to one loop.
 final class EndOffsets {
-    /// What is wrong only for a moment is asked again so often.
+    /// The most attempts for a partition that fails with a retriable error.
     static let attemptsMax = 5
     static let pauseMin = Duration.milliseconds(20)
     static let pauseMax = Duration.milliseconds(500)
@@ -24,11 +24,10 @@ final class EndOffsets {
         channels = BrokerChannels(shard, for: "offsets")
     }
 
-    /// The metadata has news of a broker.
+    /// Updates the connection to a broker whose registration has changed.
     func brokerChanged(_ id: BrokerID) { channels.brokerChanged(id) }
 
-    /// Calls `done` once, on this loop, with the offset behind the last record that a reader can see of each partition,
-    /// or why nobody says.
+    /// Calls `done` once, on this loop, with each partition's end offset as consumers see it, or with an error.
     func find(
         _ partitions: [PartitionKey], failures: Int = 0, _ done: @escaping (Found) -> Void
     ) {
@@ -72,7 +71,7 @@ final class EndOffsets {
         }
     }
 
-    /// Partitions that are led here.
+    /// Looks up the partitions that this broker leads.
     private func look(_ partitions: [PartitionKey], _ done: @escaping (Found) -> Void) {
         let items = partitions.map { key in
             PartitionQuery<ListOffsetsHandler.Question, ListOffsetsHandler.Answer>.Item(
@@ -116,7 +115,7 @@ final class EndOffsets {
     }
 }
 
-/// Where readers come to the end of a partition, or why nobody says.
+/// A partition's end offset as consumers see it, or the error of the lookup.
 struct EndOffset: Sendable {
     var error = ErrorCode.none
     var offset = Offset.none

@@ -6,9 +6,10 @@ internal import Ports
 internal import Security
 internal import Telemetry
 
-/// Patterns are compiled and matched away from the loop.
+/// Regular expression subscriptions, which are compiled and matched on a background thread.
 extension GroupCoordinator {
-    /// Runs `body` with what is wrong with a pattern (nil: nothing), if the coordinator still is one then.
+    /// Validates `pattern` and calls `body` with the error, or with nil if it is valid. Calls `refused` instead if the
+    /// coordinator has been unloaded in the meantime or the background queue is full.
     func check(
         _ pattern: Identifier, in group: Identifier,
         refused: @escaping @Sendable (ErrorCode) -> Void,
@@ -44,16 +45,16 @@ extension GroupCoordinator {
         }
     }
 
-    /// How long the patterns of a group wait when too much is being worked out already.
+    /// The backoff before matching is retried when the background queue is full.
     static let retryAfter = Duration.seconds(1)
 
-    /// Matches the patterns of a group with all topics.
+    /// Matches the group's patterns against all topic names.
     func resolve(_ group: Identifier) {
-        // At the end of the turn: the record of the member whose pattern it is may only come behind this effect.
+        // Defer to the end of the loop iteration, because the subscribing member's record may follow this effect.
         shard.loop.atEndOfTurn { [weak self] in self?.match(group) }
     }
 
-    /// A member has sent a heartbeat as `principal`. What its group's patterns match is what he may see.
+    /// Records the principal of a member's heartbeat. The group's patterns match only topics that it may describe.
     func heard(from principal: Identifier, in group: Identifier, subscribing isSubscribing: Bool) {
         guard isSubscribing || subscribers.isLacking(group) else { return }
         if subscribers.note(principal, in: group) { resolve(group) }
@@ -63,7 +64,7 @@ extension GroupCoordinator {
         let patterns = mind.patterns(of: group)
         let image = shard.image
         let authorizer = shard.authorizer
-        // After a failover nobody knows who the members are before one of them is heard.
+        // After a failover the principal is unknown until a member sends a heartbeat.
         let isNeeded = authorizer != nil && !patterns.isEmpty
         guard let subscriber = subscribers.subscriber(of: group, needed: isNeeded) else { return }
         let home = LoopBound(self, on: shard.loop)
@@ -106,7 +107,7 @@ extension GroupCoordinator {
         }
     }
 
-    /// What a pattern may match: no internal topic, as where clients match it themselves.
+    /// Returns the topic names that a pattern can match. Internal topics are excluded, as in client-side matching.
     private static func names(in image: MetadataImage) -> [String] {
         var names: [String] = []
         image.topics.forEach { _, topic in
@@ -117,7 +118,7 @@ extension GroupCoordinator {
 }
 
 extension Optional<Authorizer> {
-    /// Whether a pattern may stand for a topic: who subscribed by it last may see that, from where any member is.
+    /// Returns true if `principal`, the latest subscriber, may describe `topic` from the host of every member.
     fileprivate func shows(
         _ topic: Identifier, to principal: Identifier, from hosts: Set<Identifier>
     ) -> Bool {
@@ -130,25 +131,25 @@ extension Optional<Authorizer> {
     }
 }
 
-/// Who subscribed by the patterns of a group, where rules tell what he may see.
+/// The principal that last subscribed in each group, used to filter pattern matches by ACLs.
 struct PatternSubscribers {
-    /// So many groups are remembered; then it begins anew, with whom is heard next.
+    /// The most groups to track. At the limit the table is cleared, and later heartbeats refill it.
     static let countMax = 10_000
 
     private var principals: [Identifier: Identifier] = [:]
-    /// Groups whose patterns wait for a member to be heard.
+    /// The groups whose pattern matching waits for a member's heartbeat to supply a principal.
     private var lacking: Set<Identifier> = []
 
     func isLacking(_ group: Identifier) -> Bool { !lacking.isEmpty && lacking.contains(group) }
 
-    /// Whether the patterns of the group waited for it.
+    /// Stores the group's principal. Returns true if pattern matching was waiting for it.
     mutating func note(_ principal: Identifier, in group: Identifier) -> Bool {
         if principals.count >= Self.countMax { principals.removeAll() }
         principals[group] = principal
         return lacking.remove(group) != nil
     }
 
-    /// Nil if it is needed and not known: then the group is lacking it.
+    /// Returns the group's principal. If it is needed but unknown, marks the group as waiting and returns nil.
     mutating func subscriber(of group: Identifier, needed isNeeded: Bool) -> Identifier? {
         guard isNeeded else { return AccessRule.anonymous }
         if let known = principals[group] { return known }

@@ -3,9 +3,9 @@ internal import Model
 internal import Telemetry
 internal import WireMessages
 
-/// What share coordinators do for share groups, through the persister.
+/// Requests from the group coordinator to share coordinators, sent through the persister.
 extension GroupCoordinator {
-    /// Has share coordinators do what the mind wants, and tells it what has become of that.
+    /// Initializes or deletes share partition state, and reports the result to the group state machine.
     func changeStates(_ task: ShareStateTask) {
         switch task.change {
         case .initialize(let epoch, let offsets):

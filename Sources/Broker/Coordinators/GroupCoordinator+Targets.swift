@@ -2,10 +2,11 @@ internal import Groups
 internal import Model
 internal import Ports
 
-/// Targets of large consumer groups are made away from the loop.
+/// Target assignments of large consumer groups, which are computed on a background thread.
 extension GroupCoordinator {
     func makeTarget(_ group: Identifier) {
-        // At the end of the turn: the records of what the target is made for may only come behind this effect.
+        // Defer to the end of the loop iteration, because the records that the assignment is based on may follow this
+        // effect.
         shard.loop.atEndOfTurn { [weak self] in self?.beginTarget(group) }
     }
 

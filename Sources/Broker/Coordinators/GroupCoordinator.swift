@@ -10,8 +10,8 @@ internal import Records
 internal import Telemetry
 internal import Wire
 
-/// The household of one shard of groups: performs what `GroupShard` decides, for one leadership of a partition of
-/// `__consumer_offsets`. Lives on the partition's loop.
+/// The group coordinator for one partition of `__consumer_offsets` during one leader epoch. It drives the `GroupShard`
+/// state machine and executes its effects. Confined to the partition's loop.
 final class GroupCoordinator: Coordinator {
     let key: PartitionKey
     unowned let shard: Shard
@@ -39,9 +39,9 @@ final class GroupCoordinator: Coordinator {
 
     var isLoading: Bool { desk.isLoading }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
-    /// Reads the partition, and then serves.
+    /// Loads the partition's log and then starts to serve requests.
     func load() {
         desk.load { [weak self] (entry) throws(DecodeError) in
             switch entry {
@@ -76,13 +76,13 @@ final class GroupCoordinator: Coordinator {
         metadataChanged(shard.image, topics: nil)
     }
 
-    /// The leadership is over: whoever waits must ask the next coordinator.
+    /// Fails all pending requests with NOT_COORDINATOR after leadership is lost.
     func close() { desk.close() }
 
-    /// The broker's settings changed.
+    /// Applies changed broker configs.
     func settingsChanged(_ settings: GroupSettings) { mind.settings = settings }
 
-    /// The metadata has changed, in a way that consumers may see: the named topics, or any of them (nil).
+    /// Handles a metadata change that can affect assignments. `topics` lists the changed topics; nil means all topics.
     func metadataChanged(_ image: MetadataImage, topics: [Identifier]?) {
         guard desk.isActive, topics?.isEmpty != true else {
             mind.image = image
@@ -95,8 +95,8 @@ final class GroupCoordinator: Coordinator {
 
     // MARK: Requests
 
-    /// Runs `body` when the coordinator of a transaction knows that offsets of this partition are a part of it, or with
-    /// what is wrong.
+    /// Calls `body` once the transaction coordinator confirms that this offsets partition is part of the transaction
+    /// (KIP-890), or with the error.
     func enlisted(_ wish: EnlistingWish, _ body: @escaping (ErrorCode) -> Void) {
         guard let partition = shard.partitions[key] else {
             body(.notCoordinator)
@@ -109,7 +109,7 @@ final class GroupCoordinator: Coordinator {
         if !isHeld { body(.none) }
     }
 
-    /// Asks the mind: `ask` gets the name under which `answer` waits.
+    /// Passes a request to the state machine. `ask` receives the ticket that identifies the `answer` callback.
     func handle(
         _ group: Identifier, _ answer: @escaping (GroupReply) -> Void,
         _ ask: (inout GroupShard, Ticket, Instant, Timestamp) -> [GroupEffect]
@@ -118,13 +118,13 @@ final class GroupCoordinator: Coordinator {
         perform(ask(&mind, ticket, shard.loop.now, shard.loop.wallTime))
     }
 
-    /// Has the mind handle something that nobody waits for.
+    /// Passes an event that needs no response to the state machine.
     func handle(_ event: (inout GroupShard, Instant, Timestamp) -> [GroupEffect]) {
         guard desk.isActive else { return }
         perform(event(&mind, shard.loop.now, shard.loop.wallTime))
     }
 
-    /// What it takes to make the target of `group`, if it is to be made.
+    /// Returns the task that computes the group's target assignment, or nil if none is needed.
     func takeTarget(of group: Identifier) -> TargetTask? {
         guard desk.isActive else { return nil }
         return mind.beginTarget(of: group)
@@ -136,8 +136,8 @@ final class GroupCoordinator: Coordinator {
         mind.targetRefused(task)
     }
 
-    /// Runs `body` once everything that is known of `group` is committed (nil: of all groups), with an error if
-    /// that is not to be.
+    /// Calls `body` once all writes to `group` (to all groups if nil) are committed, or with an error after a timeout
+    /// or the loss of leadership.
     func whenCommitted(_ group: Identifier?, _ body: @escaping (ErrorCode) -> Void) {
         desk.commits.whenCommitted(group, body)
     }
@@ -180,7 +180,7 @@ final class GroupCoordinator: Coordinator {
         }
     }
 
-    /// What became of a write.
+    /// Reports to the state machine that a write was committed or has failed.
     private func settled(_ write: GroupWrite, _ error: ErrorCode) {
         guard desk.isActive else { return }
         let (now, time) = (shard.loop.now, shard.loop.wallTime)
@@ -196,7 +196,7 @@ final class GroupCoordinator: Coordinator {
         log.append(records, by: producer) { (record) throws(EncodeError) in try record.framed() }
     }
 
-    /// The end of a transaction is in the log; what is known of its groups now waits until it is committed.
+    /// Applies an appended transaction marker. Reads of the affected groups wait until the marker is committed.
     func transactionEnded(_ end: TransactionEnd, requiredOffset: Offset) {
         let groups = mind.transactionEnded(end.producerID, isCommit: end.marker.isCommit)
         for group in groups { desk.commits.wrote(group, upTo: requiredOffset) }

@@ -3,7 +3,7 @@ internal import InternalRecords
 internal import Model
 internal import Telemetry
 
-/// What the group coordinators of one loop count: cells that only this loop writes.
+/// The metrics of one loop's group coordinators. Only that loop updates them.
 final class GroupMetrics {
     private let rebalances: Counter
     private let commits: Counter
@@ -66,7 +66,7 @@ final class GroupMetrics {
         }
     }
 
-    /// Counts what there is, once a second.
+    /// Recomputes the gauges. Called once a second.
     func count(_ coordinators: [GroupCoordinator], work: Int) {
         self.work.set(Int64(work))
         var classic: [String: Int] = [:]
@@ -98,7 +98,7 @@ final class GroupMetrics {
     }
 }
 
-/// Groups of one kind by their state.
+/// The gauges that count the groups of one type by state.
 private struct StateGauges {
     private let gauges: [(state: String, gauge: Gauge)]
 

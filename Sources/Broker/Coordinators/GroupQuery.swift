@@ -1,13 +1,13 @@
 internal import Model
 internal import Ports
 
-/// Asks the coordinators of several groups one question each and gathers the answers in the order asked, on
-/// the loop that asks.
+/// A scatter-gather query over the coordinators of several groups. The results arrive on the calling loop, in request
+/// order.
 enum GroupQuery<Answer: Sendable> {
     typealias Reply = @Sendable (Answer) -> Void
 
-    /// Runs `ask` at the coordinator of each group; it answers once, now or later. `refused` says what stands for
-    /// a group whose coordinator is not here.
+    /// Runs `ask` on each group's coordinator. `ask` must reply exactly once, possibly later. `refused` builds the
+    /// result for a group whose coordinator is not available on this broker.
     static func run(
         on home: Shard, _ groups: [Identifier],
         refused: @escaping @Sendable (Int, ErrorCode) -> Answer,

@@ -6,19 +6,19 @@ internal import Telemetry
 internal import Transactions
 internal import WireMessages
 
-/// Has the markers of ended transactions written by the leaders of their partitions, again and again until each one has
-/// its marker. Lives on the loop of the coordinators it works for.
+/// The sender of WriteTxnMarkers requests, like Kafka's `TransactionMarkerChannelManager`. It retries until every
+/// partition of an ended transaction has its marker. Confined to the loop of the coordinators that it serves.
 ///
-/// To each broker one request is under way; what comes meanwhile goes together with the next.
+/// At most one request per broker is in flight. Markers queued in the meantime are batched into the next request.
 final class MarkerSender {
-    /// Partitions in one request.
+    /// The most partitions in one request.
     static let requestMax = 1_000
     static let pauseMin = Duration.milliseconds(20)
     static let pauseMax = Duration.seconds(1)
-    /// So often a topic must be missing to count as deleted: this broker's metadata may be behind.
+    /// The number of attempts after which an unknown partition counts as deleted. Local metadata may be stale.
     static let missingMax = 5
 
-    /// One transaction's end, for one leadership of its coordinator.
+    /// The markers to write for one transaction, on behalf of one coordinator epoch.
     private final class Errand {
         let order: MarkerOrder
         let coordinatorEpoch: LeaderEpoch
@@ -30,7 +30,7 @@ final class MarkerSender {
             coordinatorEpoch = coordinator.epoch
         }
 
-        /// Nobody else has taken over.
+        /// True while the coordinator that requested the markers is still active.
         var isCurrent: Bool { coordinator.map { $0.refusal == nil } ?? false }
     }
 
@@ -45,7 +45,7 @@ final class MarkerSender {
     private let channels: BrokerChannels
     private var queues: [BrokerID: [Marker]] = [:]
     private var busy: Set<BrokerID> = []
-    /// Markers that are tried again in a moment.
+    /// The number of markers that wait for a retry.
     private(set) var waitingCount = 0
 
     init(_ shard: Shard) {
@@ -58,10 +58,10 @@ final class MarkerSender {
         route(order.partitions.map { Marker(errand: errand, partition: $0) })
     }
 
-    /// The metadata has news of a broker.
+    /// Updates the connection to a broker whose registration has changed.
     func brokerChanged(_ id: BrokerID) { channels.brokerChanged(id) }
 
-    /// Hands each marker to the leader of its partition.
+    /// Queues each marker for the leader of its partition.
     private func route(_ markers: [Marker]) {
         var leaders: Set<BrokerID> = []
         var later: [Marker] = []
@@ -112,7 +112,7 @@ final class MarkerSender {
         }
     }
 
-    /// By transaction, and within one in the order of the partitions: as the request tells them.
+    /// Groups markers by transaction and sorts each group by partition, which is the order used in the request.
     private static func grouped(_ markers: [Marker]) -> [[Marker]] {
         var groups: [[Marker]] = []
         var places: [ObjectIdentifier: Int] = [:]
@@ -155,7 +155,7 @@ final class MarkerSender {
     ) {
         busy.remove(leader)
         guard case .success(let response) = result else {
-            // What waited behind them may have another leader by now, too.
+            // Reroute the queued markers too, because their partitions may also have a new leader.
             retry(markers + (queues.removeValue(forKey: leader) ?? []), because: .networkException)
             return
         }
@@ -188,7 +188,7 @@ final class MarkerSender {
     private func retry(_ markers: [Marker], because cause: ErrorCode) {
         guard let first = markers.first else { return }
         let most = markers.map(\.attempts).max() ?? 0
-        // Elections are over by then.
+        // Warn only after enough attempts for a normal leader election to have finished.
         if most >= Self.missingMax {
             shard.node.log.write(
                 .warn, "markersNotWritten", peer: first.partition.topic.text,
@@ -212,7 +212,7 @@ final class MarkerSender {
 }
 
 extension WriteTxnMarkersResponse {
-    /// By producer and partition: brokers of other builds answer in any order.
+    /// The error codes by producer ID and partition. Other broker implementations may return results in any order.
     fileprivate var codes: [Int64: [TopicPartition: ErrorCode]] {
         var codes: [Int64: [TopicPartition: ErrorCode]] = [:]
         for marker in markers {

@@ -6,9 +6,9 @@ internal import Ports
 internal import Security
 internal import ShareState
 
-/// The coordinators of the partitions that live here, and the way to that of a group.
+/// The lifecycle of this shard's coordinators, and the routing of requests to coordinators.
 extension Shard {
-    /// A leadership began here.
+    /// Starts the partition's coordinator, if it needs one, after this broker has become the leader.
     func leadershipBegan(_ partition: Partition, _ epoch: LeaderEpoch) {
         if partition.name.topic == InternalTopics.transactions {
             transactions.leadershipBegan(partition, epoch)
@@ -24,7 +24,7 @@ extension Shard {
         coordinator.begin(at: partition)
     }
 
-    /// A leadership is over.
+    /// Closes the partition's coordinator and share partitions after this broker has lost leadership.
     func leadershipEnded(_ partition: Partition) {
         partition.coordinator = nil
         groupCoordinators.removeValue(forKey: partition.key)?.close()
@@ -33,7 +33,7 @@ extension Shard {
         shares.leadershipEnded(partition)
     }
 
-    /// Topics were deleted: groups have no place in them any more.
+    /// Removes the groups' offsets for deleted topics.
     func forgetOffsets(inTopics topics: [TopicID: Identifier]) {
         guard !topics.isEmpty else { return }
         for coordinator in coordinatorsInOrder {
@@ -43,8 +43,8 @@ extension Shard {
         }
     }
 
-    /// Consumer groups see topics, their partitions, and the racks of these: what they subscribe to is shared out
-    /// anew when it looks different. Leaders and in-sync replicas come and go, and are nothing to a share.
+    /// Notifies group coordinators of changes to topics, replicas and broker racks, which can trigger a new assignment.
+    /// Leader and ISR changes do not affect assignments and are ignored.
     func tellGroups(_ image: MetadataImage, _ delta: MetadataDelta) {
         guard !groupCoordinators.isEmpty else { return }
         var names: Set<Identifier> = []
@@ -61,7 +61,7 @@ extension Shard {
         }
     }
 
-    /// Other rules hold: patterns may stand for other topics.
+    /// Installs a new authorizer. Changed ACLs can change the topics that pattern subscriptions match.
     func accessChanged(_ authorizer: Authorizer) {
         self.authorizer = authorizer
         for coordinator in coordinatorsInOrder {
@@ -78,8 +78,8 @@ extension Shard {
         groupCoordinators.values.sorted { $0.key.partition < $1.key.partition }
     }
 
-    /// Runs `body` at the coordinator of `group`, on its loop; `refused` instead, on some loop, if it is not here
-    /// or not ready.
+    /// Runs `body` with the coordinator of `group`, on the coordinator's loop. Calls `refused` instead, on any loop, if
+    /// this broker is not the coordinator or has not finished loading.
     func coordinate(
         _ group: Identifier, refused: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (GroupCoordinator) -> Void
@@ -87,9 +87,9 @@ extension Shard {
         reach(group, in: InternalTopics.offsets, refused, body) { $0.groupCoordinators[$1] }
     }
 
-    /// The same for the coordinator of a transactional id.
+    /// Like `coordinate(_:refused:_:)`, for the coordinator of a transactional ID.
     ///
-    /// - Parameter isPatient: whether the request waits while the log is being read.
+    /// - Parameter isPatient: Whether the request waits while the coordinator loads its log.
     func coordinateTransaction(
         _ id: Identifier, isPatient: Bool = true, refused: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (TransactionCoordinator) -> Void
@@ -99,7 +99,7 @@ extension Shard {
         }
     }
 
-    /// The same for the coordinator of a share partition.
+    /// Like `coordinate(_:refused:_:)`, for the coordinator of a share partition.
     func coordinateShareState(
         _ key: ShareStateKey, refused: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (ShareStateCoordinator) -> Void
@@ -133,7 +133,7 @@ extension Shard {
 }
 
 extension MetadataImage {
-    /// The partition of an internal topic that `key` belongs to; nil if there is no such topic yet.
+    /// Returns the partition of an internal topic that `key` maps to, or nil if the topic does not exist yet.
     func place(of key: Identifier, in topic: Identifier) -> PartitionKey? {
         guard let topic = self.topic(named: topic), topic.partitionCount > 0 else { return nil }
         return PartitionKey(

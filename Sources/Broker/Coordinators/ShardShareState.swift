@@ -4,7 +4,7 @@ internal import Ports
 internal import ShareState
 internal import WireMessages
 
-/// The coordinators of those partitions of `__share_group_state` that are led here, on one loop.
+/// The share coordinators of one loop: one for each partition of `__share_group_state` that the loop leads.
 final class ShardShareState {
     private unowned let shard: Shard
     private(set) var coordinators: [PartitionKey: ShareStateCoordinator] = [:]
@@ -33,14 +33,14 @@ final class ShardShareState {
         coordinators.removeValue(forKey: partition.key)?.close()
     }
 
-    /// Topics were deleted: nobody consumes them any more.
+    /// Notifies the coordinators that topics were deleted, so that they remove the corresponding share state.
     func partitionsDeleted() {
         for coordinator in inOrder { coordinator.partitionsDeleted() }
     }
 }
 
 extension Shard {
-    /// Has the coordinators on this broker answer for each partition that is asked about. `done` runs on this loop.
+    /// Passes each partition of `request` to its share coordinator on this broker. `done` runs on this loop.
     func answer<Request: ShareStateRequest>(
         _ request: Request, _ done: @escaping (Request.Response) -> Void
     ) {
@@ -57,7 +57,7 @@ extension Shard {
             coordinateShareState(key) {
                 finish(.refused($0))
             } _: { coordinator in
-                // It may have been made a moment ago: who knows better asks again.
+                // The partition may be too new for this broker's metadata. A sender that knows the partition retries.
                 guard !Request.needsPartition || coordinator.exists(key.partition) else {
                     return finish(.refused(.unknownTopicOrPartition))
                 }

@@ -5,8 +5,8 @@ internal import Ports
 internal import Transactions
 internal import WireMessages
 
-/// What one loop has to do with transactions: the coordinators of those partitions of `__transaction_state` that are
-/// led here, the markers that they send, and the way to the coordinator of any id.
+/// The transaction components of one loop: the coordinators of the `__transaction_state` partitions that it leads,
+/// their marker sender, and the routing of requests to the coordinator of any transactional ID.
 final class ShardTransactions {
     private unowned let shard: Shard
     private(set) var coordinators: [PartitionKey: TransactionCoordinator] = [:]
@@ -52,15 +52,16 @@ final class ShardTransactions {
         coordinators.removeValue(forKey: partition.key)?.close()
     }
 
-    /// The metadata has news of a broker.
+    /// Updates the connections to a broker whose registration has changed.
     func brokerChanged(_ id: BrokerID) {
         channels.brokerChanged(id)
         markers.brokerChanged(id)
     }
 
-    // MARK: The way to a coordinator
+    // MARK: Routing to a coordinator
 
-    /// Asks the coordinator of a transaction, wherever it is, to enlist one partition; or whether it is enlisted.
+    /// Asks the local or remote transaction coordinator to add one partition to a transaction. If `isQuestion` is true,
+    /// the coordinator only verifies that the partition was added (KIP-890).
     func enlist(
         _ request: EnlistRequest, isQuestion: Bool, _ done: @escaping (ErrorCode) -> Void
     ) {
@@ -90,10 +91,11 @@ final class ShardTransactions {
 }
 
 extension Shard {
-    /// Has the coordinator on this broker enlist partitions; or asks which are. One code for each, on any loop.
+    /// Adds partitions to a transaction on this broker's coordinator, or only verifies them if `isQuestion` is true.
+    /// `done` receives one error code per partition, on any loop.
     ///
-    /// - Parameter isByLeader: asked by the partition's leader, who comes back soon. It does not wait here: what other
-    ///   producers want of it has the same connection.
+    /// - Parameter isByLeader: True if the partition leader sent the request. Such a request never waits here, because
+    ///   it would block other producers' requests on the same connection, and the leader retries soon.
     func enlist(
         _ request: EnlistRequest, isQuestion: Bool, isByLeader: Bool,
         _ done: @escaping @Sendable ([ErrorCode]) -> Void
@@ -118,7 +120,7 @@ extension Shard {
 }
 
 extension AddPartitionsToTxnRequest {
-    /// From the leader of a partition to the coordinator of a transaction.
+    /// Creates the request that a partition leader sends to the transaction coordinator.
     fileprivate init(_ request: EnlistRequest, isQuestion: Bool) {
         self.init()
         var transaction = AddPartitionsToTxnTransaction()
@@ -137,7 +139,7 @@ extension AddPartitionsToTxnRequest {
 }
 
 extension Result<AddPartitionsToTxnResponse, PeerError> {
-    /// What became of the one partition that was asked for.
+    /// The error code for the single partition in the request.
     fileprivate var code: ErrorCode {
         guard case .success(let response) = self else { return .networkException }
         guard response.errorCode == .none else { return response.errorCode }

@@ -2,19 +2,19 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// Where a share group stands in a partition (KIP-932, 1226).
+/// A share group's start offset and lag in one partition (KIP-932, KIP-1226).
 struct ShareGroupOffset: Sendable {
-    /// The first record that is not done with; -1 as long as nobody has read.
+    /// The offset of the first record whose delivery is not complete, or -1 if the group has not consumed yet.
     var startOffset: Int64 = -1
     var leaderEpoch: Int32 = 0
-    /// Records that are not done with; -1 if it is not known.
+    /// The number of records whose delivery is not complete, or -1 if unknown.
     var lag: Int64 = -1
     var error = ErrorCode.none
 }
 
 extension Shard {
-    /// Calls `done` once, on this loop, with where a share group stands in each of `partitions`. What share
-    /// coordinators do not know counts as not begun, as where a consumer group has not committed.
+    /// Calls `done` once, on this loop, with the share group's offset in each of `partitions`. A partition for which
+    /// the share coordinator returns no state has offset -1, like a consumer group without a committed offset.
     func findOffsets(
         ofShare group: Identifier, _ partitions: [PartitionKey],
         _ done: @escaping ([PartitionKey: ShareGroupOffset]) -> Void
@@ -36,7 +36,7 @@ extension Shard {
                     found[key]?.startOffset = state.startOffset
                     found[key]?.leaderEpoch = state.leaderEpoch
                     guard state.startOffset >= 0, state.deliveryCompleteCount >= 0 else { continue }
-                    // Behind the start there are records that are done with already.
+                    // Delivery of some records after the start offset is already complete. They do not count as lag.
                     let (sum, isBeyondAll) = state.startOffset.addingReportingOverflow(
                         Int64(state.deliveryCompleteCount))
                     doneWith[key] = isBeyondAll ? .max : sum

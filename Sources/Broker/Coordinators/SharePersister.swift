@@ -6,17 +6,18 @@ internal import ShareState
 internal import Wire
 internal import WireMessages
 
-/// Through it groups and the leaders of partitions have the state of share partitions kept: it finds the coordinators,
-/// on this broker and on others, and asks again while they move (KIP-932 calls that the persister). Lives on one loop.
+/// The client through which group coordinators and partition leaders access share partition state (KIP-932), like
+/// Kafka's `DefaultStatePersister`. It routes requests to local or remote share coordinators and retries while a
+/// coordinator moves. Confined to one loop.
 final class SharePersister {
-    /// Requests that may wait at once; more are refused.
+    /// The most requests that can be pending. Further requests are rejected.
     static let waitingMax = 10_000
     static let pauseMin = Duration.milliseconds(20)
     static let pauseMax = Duration.seconds(1)
 
     private unowned let shard: Shard
     private let channels: BrokerChannels
-    /// Requests that wait for their answers.
+    /// The number of pending requests.
     private(set) var waitingCount = 0
 
     init(_ shard: Shard) {
@@ -24,14 +25,14 @@ final class SharePersister {
         channels = BrokerChannels(shard, for: "shares")
     }
 
-    /// The metadata has news of a broker.
+    /// Updates the connection to a broker whose registration has changed.
     func brokerChanged(_ id: BrokerID) { channels.brokerChanged(id) }
 
-    /// Asks the coordinators of all partitions that `request` names: Initialize-, Read-, Write- or
-    /// DeleteShareGroupState, or ReadShareGroupStateSummary. `done` runs once, on this loop, after
-    /// `request.timeout.ms` at the latest, with a result for each partition in the order asked.
+    /// Sends `request` to the coordinators of all its partitions. The request is an Initialize-, Read-, Write- or
+    /// DeleteShareGroupState, or a ReadShareGroupStateSummary. `done` runs once, on this loop, within
+    /// `request.timeout.ms`, with one result per partition in request order.
     ///
-    /// What cannot be done in time is COORDINATOR_NOT_AVAILABLE; it may have been done nevertheless.
+    /// A partition that times out reports COORDINATOR_NOT_AVAILABLE. Its change may still have been applied.
     func send<Request: ShareStateRequest>(
         _ request: Request, _ done: @escaping (Request.Response) -> Void
     ) {
@@ -43,7 +44,7 @@ final class SharePersister {
             self?.waitingCount -= 1
             done(response)
         }
-        // Nothing is asked.
+        // An empty request completes immediately.
         guard !errand.parts.isEmpty else { return errand.giveUp() }
         let timer = shard.loop.arm(at: shard.loop.now + patience) {
             errand.finished = nil
@@ -55,7 +56,7 @@ final class SharePersister {
 
     private var patience: Duration { shard.brokerSettings.duration("request.timeout.ms") }
 
-    /// Asks the coordinators of some parts. Their topic is made when it is first needed.
+    /// Sends the parts at `indices` to their coordinators. Creates `__share_group_state` first if it does not exist.
     private func seek<Request: ShareStateRequest>(
         _ indices: [Int], of errand: ShareErrand<Request>, failures: Int
     ) {
@@ -85,7 +86,7 @@ final class SharePersister {
         }
     }
 
-    /// Asks the coordinators on one broker; nil if it cannot be asked, or does not answer.
+    /// Sends `request` to one broker. `done` receives nil if the broker is unreachable or does not respond.
     private func ask<Request: ShareStateRequest>(
         _ leader: BrokerID, _ request: Request, _ done: @escaping (Request.Response?) -> Void
     ) {
@@ -107,7 +108,7 @@ final class SharePersister {
         _ failures: Int
     ) {
         guard !errand.isDone else { return }
-        // Brokers of other builds answer in any order.
+        // Other broker implementations may return results in any order.
         var results: [PartitionKey: Request.Result] = [:]
         for topic in response?.results ?? [] {
             for result in topic.partitions {
@@ -131,8 +132,7 @@ final class SharePersister {
         }
     }
 
-    /// Whether another answer is to be expected soon: the coordinator moves or loads, or has not heard of the partition
-    /// yet.
+    /// Returns true if `error` is retriable: the coordinator is moving or loading, or its metadata lacks the partition.
     private func isPassing(_ error: ErrorCode, _ partition: PartitionKey) -> Bool {
         switch error {
         case .notCoordinator, .coordinatorLoadInProgress, .coordinatorNotAvailable: true
@@ -142,14 +142,14 @@ final class SharePersister {
     }
 }
 
-/// A request on its way to its coordinators.
+/// A pending persister request and the results collected for it so far.
 private final class ShareErrand<Request: ShareStateRequest> {
     let group: Identifier
     let parts: [(key: ShareStateKey, part: Request.Topic.Part)]
-    /// Called before the answer.
+    /// Called just before the response is delivered.
     var finished: (() -> Void)?
     private(set) var isDone = false
-    /// One for each part, as far as they are known.
+    /// The result of each part, or nil while it is outstanding.
     private var results: [Request.Result?]
     private var missing: Int
     private let done: (Request.Response) -> Void
@@ -169,7 +169,7 @@ private final class ShareErrand<Request: ShareStateRequest> {
         if missing == 0 { finish() }
     }
 
-    /// The time is over.
+    /// Completes the request. Outstanding parts fail with COORDINATOR_NOT_AVAILABLE.
     func giveUp() {
         if !isDone { finish() }
     }

@@ -10,8 +10,8 @@ internal import ShareState
 internal import Telemetry
 internal import Wire
 
-/// The household of one shard of share partitions: performs what `ShareStateShard` decides, for one leadership of a
-/// partition of `__share_group_state`. Lives on the partition's loop.
+/// The share coordinator for one partition of `__share_group_state` during one leader epoch. It drives the
+/// `ShareStateShard` state machine and executes its effects. Confined to the partition's loop.
 final class ShareStateCoordinator: Coordinator {
     let key: PartitionKey
     unowned let shard: Shard
@@ -32,9 +32,9 @@ final class ShareStateCoordinator: Coordinator {
     var refusal: ErrorCode? { desk.refusal }
     func whenLoaded(_ body: @escaping (ErrorCode?) -> Void) { desk.whenLoaded(body) }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
-    /// Reads the partition, and then serves.
+    /// Loads the partition's log and then starts to serve requests.
     func load() {
         desk.load { [weak self] (entry) throws(DecodeError) in
             guard case .record(let record, _) = entry, let key = record.key,
@@ -61,13 +61,13 @@ final class ShareStateCoordinator: Coordinator {
         perform([])
     }
 
-    /// The leadership is over: whoever waits must ask the next coordinator.
+    /// Fails all pending requests with NOT_COORDINATOR after leadership is lost.
     func close() { desk.close() }
 
     /// Called by the partition.
     func highWatermarkMoved() { desk.commits.highWatermarkMoved() }
 
-    /// The metadata names fewer partitions than before.
+    /// Schedules the removal of the state of deleted partitions.
     func partitionsDeleted() {
         guard desk.isActive else { return }
         mind.partitionsDeleted(now: shard.loop.now)
@@ -76,7 +76,7 @@ final class ShareStateCoordinator: Coordinator {
 
     // MARK: Requests
 
-    /// Asks the mind about a share partition: `ask` gets the name under which `answer` waits.
+    /// Passes a request to the state machine. `ask` receives the ticket that identifies the `answer` callback.
     func handle(
         _ key: ShareStateKey, _ answer: @escaping (ShareStateReply) -> Void,
         _ ask: (inout ShareStateShard, Ticket, Timestamp) -> [ShareStateEffect]
@@ -85,7 +85,7 @@ final class ShareStateCoordinator: Coordinator {
         perform(ask(&mind, ticket, shard.loop.wallTime))
     }
 
-    /// Whether this broker has heard of a partition.
+    /// Returns true if this broker's metadata contains `partition`.
     func exists(_ partition: PartitionKey) -> Bool {
         shard.image.partition(partition) != nil
     }
@@ -107,7 +107,7 @@ final class ShareStateCoordinator: Coordinator {
         }
     }
 
-    /// Answers from memory, which needs the lease: somebody else may have become the coordinator.
+    /// Responds from memory. This requires the lease, because another broker may have become the coordinator.
     private func tell(_ ticket: Ticket, _ reply: ShareStateReply) {
         guard !isTrusted else { return desk.deliver(ticket, reply) }
         whenTrusted { [weak self] error in
@@ -145,12 +145,13 @@ final class ShareStateCoordinator: Coordinator {
         }
     }
 
-    /// Lets go of the log below `offset`, once all that was written is committed: what makes it needless may not be.
+    /// Deletes the records below `offset`. Waits for all writes to commit first, because the records that supersede
+    /// them may be uncommitted.
     private func prune(below offset: Offset) {
         desk.commits.whenCommitted(nil) { [weak self] error in
             guard let self, error == .none, self.desk.isActive else { return }
             let shard = self.shard
-            // If it fails, the next one does it.
+            // Ignore a failure, because the next prune deletes these records too.
             let operation = DeletionOperation(count: 1) { _ in }
             shard.deleteRecords(
                 [DeletionPart(index: 0, key: self.key, offset: offset)],

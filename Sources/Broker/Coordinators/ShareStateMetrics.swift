@@ -2,7 +2,7 @@ internal import Model
 internal import ShareState
 internal import Telemetry
 
-/// What the coordinators of share state on one loop count: cells that only this loop writes.
+/// The metrics of one loop's share coordinators. Only that loop updates them.
 final class ShareStateMetrics {
     private let loadTime: Gauge
     private let writes: Counter
@@ -30,7 +30,7 @@ final class ShareStateMetrics {
 
     func committed(after time: Duration, at now: Instant) { writeTime.record(time, at: now) }
 
-    /// Counts what there is, once a second.
+    /// Recomputes the gauges. Called once a second.
     func count(_ coordinators: [ShareStateCoordinator]) {
         let waiting = coordinators.count { $0.isLoading }
         loading.set(Int64(waiting))

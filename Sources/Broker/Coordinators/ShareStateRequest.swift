@@ -3,21 +3,21 @@ internal import Model
 internal import ShareState
 internal import Wire
 
-/// What the five requests about the state of share partitions have in common (KIP-932): each names partitions of one
-/// group, by topic, and is answered for each. So one way serves them all.
+/// The common interface of the five share state requests (KIP-932). Each lists one group's partitions by topic and
+/// returns one result per partition, so one code path handles them all.
 protocol ShareStateRequest: RequestMessage where Response: ShareStateResponse {
     associatedtype Topic: ShareStateTopic
     var groupID: Identifier { get set }
     var topics: [Topic] { get set }
 
-    /// Whether it makes sense only for partitions that exist.
+    /// True if the request is valid only for partitions that exist.
     static var needsPartition: Bool { get }
-    /// Asks the coordinator's mind about one partition.
+    /// Passes one partition of the request to the coordinator's state machine.
     static func ask(
         _ mind: inout ShareStateShard, _ key: ShareStateKey, _ part: Topic.Part, _ ticket: Ticket,
         _ time: Timestamp
     ) -> [ShareStateEffect]
-    /// Writes what is known of a partition into the answer.
+    /// Copies a partition's stored state into its result.
     static func tell(_ state: StoredShareState, in result: inout Response.Topic.Part)
 }
 
@@ -47,10 +47,10 @@ extension ShareStateRequest {
 
     static var needsPartition: Bool { true }
 
-    /// Most requests only change something.
+    /// Does nothing by default, because most requests return no state.
     static func tell(_ state: StoredShareState, in result: inout Result) {}
 
-    /// Each partition that is asked about, in order.
+    /// The partitions of the request, in order.
     var parts: [(key: ShareStateKey, part: Topic.Part)] {
         topics.flatMap { topic in
             topic.partitions.map {
@@ -60,14 +60,14 @@ extension ShareStateRequest {
         }
     }
 
-    /// The same request about some partitions only.
+    /// Creates a request from the given parts, for example a subset of another request.
     init(_ group: Identifier, _ parts: [(key: ShareStateKey, part: Topic.Part)]) {
         self.init()
         groupID = group
         topics = parts.map { ($0.key.partition.topicID.uuid, $0.part) }.byShareTopic()
     }
 
-    /// A request about some partitions; `fill` says more than which one a part is about.
+    /// Creates a request for `partitions`. `fill` sets each part's fields other than the partition index.
     init(
         _ group: Identifier, about partitions: [PartitionKey],
         _ fill: (PartitionKey, inout Topic.Part) -> Void = { _, _ in }
@@ -95,13 +95,13 @@ extension ShareStateRequest {
 }
 
 extension ShareStateResponse {
-    /// - Parameter results: with the ids of their topics.
+    /// - Parameter results: The partition results, each with its topic ID.
     init(_ results: [(UUID, Topic.Part)]) {
         self.init()
         self.results = results.byShareTopic()
     }
 
-    /// A refusal of every partition that is asked about.
+    /// Creates a response in which every partition of `request` fails with `error`.
     init<Request: ShareStateRequest>(refusing request: Request, _ error: ErrorCode)
     where Request.Response == Self {
         self.init(
@@ -112,7 +112,7 @@ extension ShareStateResponse {
 }
 
 extension Array {
-    /// Neighbours of one topic under its id.
+    /// Groups consecutive elements that have the same topic ID.
     fileprivate func byShareTopic<Topic: ShareStateTopic>() -> [Topic]
     where Element == (UUID, Topic.Part) {
         var topics: [Topic] = []

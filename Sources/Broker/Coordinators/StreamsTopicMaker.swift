@@ -3,12 +3,12 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// Makes the topics that Kafka Streams applications keep for themselves (KIP-1071), and remembers what went wrong,
-/// for the next heartbeat to tell. Lives on the loop of a group coordinator.
+/// The creator of internal topics for Kafka Streams applications (KIP-1071). It keeps each group's last failure for the
+/// next heartbeat response. Confined to the group coordinator's loop.
 final class StreamsTopicMaker {
-    /// Groups whose topics are being made, or could not be; others wait for their next heartbeat.
+    /// The most groups with a creation in flight or failed. Other groups try again on their next heartbeat.
     static let groupsMax = 1_000
-    /// After how long something that has failed is tried again.
+    /// The backoff before a failed creation is retried.
     static let retryPause = Duration.seconds(1)
 
     private enum Attempt {
@@ -21,7 +21,7 @@ final class StreamsTopicMaker {
 
     init(shard: Shard) { self.shard = shard }
 
-    /// Has topics of a group made, unless that goes on. Returns what went wrong the last time.
+    /// Starts to create the group's topics, unless a creation is in flight. Returns the previous failure, if any.
     func make(_ topics: [StreamsTopic], for group: Identifier) -> String? {
         var failure: String?
         switch attempts[group] {
@@ -33,7 +33,7 @@ final class StreamsTopicMaker {
         }
         guard let cluster = shard.cluster else { return failure }
         if attempts.count >= Self.groupsMax, attempts[group] == nil {
-            // Those that have failed are tried again when their members are heard of.
+            // Evict the failed attempts. The next heartbeat of each group retries them.
             attempts = attempts.filter { if case .underway = $0.value { true } else { false } }
             guard attempts.count < Self.groupsMax else { return nil }
         }
@@ -70,8 +70,8 @@ extension CreateTopicsRequest.CreatableTopic {
 }
 
 extension GroupCoordinator {
-    /// Has the topics made that a streams group lacks, as far as the client of one of its members may do that (nil:
-    /// it may do everything). What hinders it is added to the answer.
+    /// Creates a streams group's missing internal topics if `access` authorizes the member to do so; nil allows
+    /// everything. Appends authorization and creation errors to the status in the response.
     func withTopics(_ reply: GroupReply, of group: Identifier, _ access: Access?) -> GroupReply {
         guard case .streams(var told) = reply, !told.missingTopics.isEmpty,
             let place = told.statuses.firstIndex(where: { $0.kind == .missingInternalTopics })

@@ -9,23 +9,23 @@ internal import Telemetry
 internal import Transactions
 internal import Wire
 
-/// The household of one shard of transactional ids: performs what `TransactionShard` decides, for one leadership of a
-/// partition of `__transaction_state`. Lives on the partition's loop.
+/// The transaction coordinator for one partition of `__transaction_state` during one leader epoch. It drives the
+/// `TransactionShard` state machine and executes its effects. Confined to the partition's loop.
 final class TransactionCoordinator: Coordinator {
     let key: PartitionKey
     unowned let shard: Shard
     private let desk: CoordinatorDesk<TransactionReply>
     private(set) var mind: TransactionShard
-    /// Requests about ids whose last transaction is still ending, in their order.
+    /// The requests for transactional IDs whose previous transaction is still completing, in arrival order.
     private var held: [Identifier: [HeldRequest]] = [:]
 
-    /// A request that waits for the markers of the transaction before.
+    /// A request that waits for the previous transaction's markers to be written.
     private struct HeldRequest {
         let deadline: Instant
         let begin: () -> Void
     }
 
-    /// How long a request waits for markers; then it is told that there is a transaction under way, and asks again.
+    /// How long a request waits for markers. It then fails with CONCURRENT_TRANSACTIONS, and the client retries.
     static let markerPatience = Duration.milliseconds(200)
 
     init(_ partition: Partition, epoch: LeaderEpoch, shard: Shard) {
@@ -41,9 +41,9 @@ final class TransactionCoordinator: Coordinator {
     var refusal: ErrorCode? { desk.refusal }
     func whenLoaded(_ body: @escaping (ErrorCode?) -> Void) { desk.whenLoaded(body) }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
-    /// Reads the partition, and then serves.
+    /// Loads the partition's log and then starts to serve requests.
     func load() {
         desk.load { [weak self] (entry) throws(DecodeError) in
             guard case .record(let record, _) = entry, let key = record.key,
@@ -70,7 +70,7 @@ final class TransactionCoordinator: Coordinator {
         perform(mind.loaded(now: shard.loop.now, time: shard.loop.wallTime))
     }
 
-    /// The leadership is over: whoever waits must ask the next coordinator.
+    /// Fails all pending requests with NOT_COORDINATOR after leadership is lost.
     func close() {
         desk.close()
         held = [:]
@@ -83,9 +83,9 @@ final class TransactionCoordinator: Coordinator {
 
     // MARK: Requests
 
-    /// Asks the mind about `id`: `ask` gets the name under which `answer` waits.
+    /// Passes a request to the state machine. `ask` receives the ticket that identifies the `answer` callback.
     ///
-    /// - Parameter isPatient: whether the request waits for the end of a transaction that is ending.
+    /// - Parameter isPatient: Whether the request waits for a completing transaction to finish.
     func handle(
         _ id: Identifier, isPatient: Bool = true, _ answer: @escaping (TransactionReply) -> Void,
         _ ask: @escaping (inout TransactionShard, Ticket, Timestamp) -> [TransactionEffect]
@@ -101,8 +101,7 @@ final class TransactionCoordinator: Coordinator {
         shard.loop.arm(at: deadline) { [weak self] in self?.goOn(id) }
     }
 
-    /// Begins the requests about `id` that need not wait any longer: its transaction has ended, or they were patient
-    /// enough.
+    /// Resumes the held requests for `id` if its transaction has completed or their wait has timed out.
     private func goOn(_ id: Identifier) {
         while desk.isActive, let next = held[id]?.first {
             guard !mind.isEnding(id) || next.deadline <= shard.loop.now else { return }
@@ -112,12 +111,12 @@ final class TransactionCoordinator: Coordinator {
         held[id] = nil
     }
 
-    /// Runs `body` once all that is known of `id` is committed.
+    /// Calls `body` once all writes to `id` are committed.
     func whenCommitted(_ id: Identifier, _ body: @escaping (ErrorCode) -> Void) {
         desk.commits.whenCommitted(id, body)
     }
 
-    /// The same for what may take a new producer id: if it does, it is asked again with one.
+    /// Handles a request that may need a new producer ID. If it does, allocates one and calls `ask` again with it.
     func handle(
         _ id: Identifier, fresh: ProducerID? = nil,
         _ answer: @escaping @Sendable (TransactionReply) -> Void,
@@ -173,8 +172,9 @@ final class TransactionCoordinator: Coordinator {
         }
     }
 
-    /// Answers from memory. "Committed" could be of the transaction before, if a successor has begun another: without a
-    /// lease the state is written again, which nobody can commit who was replaced. So transactions need no controller.
+    /// Responds from memory. If another coordinator has taken over and begun a new transaction, a "committed" response
+    /// could refer to the previous one. Without a lease, this method therefore rewrites the state first, which a
+    /// replaced coordinator cannot commit. Transactions thus keep working without a controller.
     private func tell(_ ticket: Ticket, _ reply: TransactionReply) {
         guard !isTrusted else { return desk.deliver(ticket, reply) }
         if let id = desk.subject(of: ticket), let write = mind.confirm(id, ticket, reply) {
@@ -221,7 +221,7 @@ final class TransactionCoordinator: Coordinator {
         }
     }
 
-    /// Partitions have the marker of `order`, or are gone.
+    /// Reports that `partitions` have written the marker of `order` or have been deleted.
     func marked(_ order: MarkerOrder, in partitions: [TopicPartition]) {
         guard desk.isActive else { return }
         perform(mind.marked(order, in: partitions, time: shard.loop.wallTime))

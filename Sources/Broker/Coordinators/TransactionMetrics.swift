@@ -2,7 +2,7 @@ internal import Model
 internal import Telemetry
 internal import Transactions
 
-/// What one loop counts of transactions: cells that only this loop writes.
+/// The transaction metrics of one loop. Only that loop updates them.
 final class TransactionMetrics {
     private let loadTime: Gauge
     private let failures: Counter
@@ -26,7 +26,7 @@ final class TransactionMetrics {
 
     func notVerified() { failures.add() }
 
-    /// Counts what there is, once a second.
+    /// Recomputes the gauges. Called once a second.
     func count(_ coordinators: [TransactionCoordinator], lostMarkers: Int) {
         self.lostMarkers.set(Int64(lostMarkers))
         var counts: [Transaction.State: Int64] = [:]

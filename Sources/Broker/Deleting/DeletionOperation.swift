@@ -1,28 +1,29 @@
 internal import Model
 internal import Ports
 
-/// What became of one partition's part of a DeleteRecords request.
+/// The result of a DeleteRecords request for one partition.
 struct DeletionOutcome: Sendable, Equatable {
     var error: ErrorCode = .none
-    /// The lowest start of the log among the replicas that are up.
+    /// The lowest log start offset among the live replicas.
     var lowWatermark: Offset = .none
 }
 
-/// One partition's part, on its way to the partition's loop.
+/// One partition's part of a DeleteRecords request, which is passed to that partition's event loop.
 struct DeletionPart: Sendable {
     /// Position in the operation's list of outcomes.
     let index: Int
     let key: PartitionKey
-    /// Everything below goes; -1 for everything that is committed.
+    /// Records below this offset are deleted. -1 means the high watermark.
     let offset: Offset
 }
 
-/// A DeleteRecords request under way: its partitions live on several loops, it lives on the connection's.
+/// A DeleteRecords request in progress. It collects results from the partitions' event loops on the connection's loop.
 typealias DeletionOperation = Gather<DeletionOutcome>
 
-/// A deletion that is done here, and that followers have still to hear of. Lives on the partition's loop.
+/// A deletion that the leader has applied and that is waiting for the followers, like Kafka's `DelayedDeleteRecords`.
+/// Confined to the partition's event loop.
 final class DeletionWaiter {
-    /// Done when no replica that is up begins below it.
+    /// The deletion completes when the log start offset of every live replica has reached this offset.
     let offset: Offset
     let deadline: Instant
     private let index: Int
@@ -39,7 +40,8 @@ final class DeletionWaiter {
         self.operation = operation
     }
 
-    /// Reports the outcome. A second call is ignored: a deadline and a fetch may meet in one turn.
+    /// Reports the outcome. A second call is ignored, because a timeout and a fetch can occur in the same loop
+    /// iteration.
     func finish(_ outcome: DeletionOutcome) {
         guard !isDone else { return }
         isDone = true

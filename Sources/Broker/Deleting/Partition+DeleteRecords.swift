@@ -6,7 +6,7 @@ internal import Replication
 internal import Telemetry
 
 extension Shard {
-    /// Deletes records of partitions that live here, and waits for their followers until `deadline`.
+    /// Deletes records from this shard's partitions and waits for their followers until `deadline`.
     func deleteRecords(
         _ parts: [DeletionPart], until deadline: Instant,
         for operation: LoopBound<DeletionOperation>
@@ -40,7 +40,7 @@ extension Shard {
 }
 
 extension Partition {
-    /// Moves the start of the log up. Nil: followers have still to hear of it.
+    /// Advances the log start offset. Returns nil if the request must wait for the followers to do the same.
     func deleteRecords(
         _ part: DeletionPart, until deadline: Instant, _ operation: LoopBound<DeletionOperation>
     ) -> DeletionOutcome? {
@@ -58,7 +58,7 @@ extension Partition {
                     "recordsDeleted", ["partition": name, "logStart": offset.rawValue])
                 shard.removeSegmentsBelowStart(of: self)
                 fetchWatches.noteChange()
-                // Those who wait for more hear the new start with the answer.
+                // Wake parked follower fetches so that their responses carry the new log start offset.
                 fetchWatches.fireFollowers()
             }
         } catch {
@@ -71,7 +71,7 @@ extension Partition {
         return nil
     }
 
-    /// The lowest start of the log among the replicas that are up; -1 while one of them has not told.
+    /// The lowest log start offset among the live replicas, or -1 if one of them has not reported it yet.
     var lowWatermark: Offset {
         guard let leader else { return .none }
         return leader.lowestLogStart(own: log.logStartOffset) { id in
@@ -79,7 +79,8 @@ extension Partition {
         }
     }
 
-    /// A follower told its start, or went: deletions may be done.
+    /// Completes the deletions that the low watermark has reached. Called when a follower fetches or a broker changes
+    /// state.
     func finishDeletions() {
         guard !deletionWaiters.isEmpty else { return }
         let low = lowWatermark
@@ -89,14 +90,14 @@ extension Partition {
         deletionWaiters.removeAll { $0.isDone }
     }
 
-    /// The time of requests is over.
+    /// Fails the deletions whose deadline has passed with REQUEST_TIMED_OUT.
     func expireDeletions(at now: Instant) {
         let outcome = DeletionOutcome(error: .requestTimedOut, lowWatermark: lowWatermark)
         for waiter in deletionWaiters where waiter.deadline <= now { waiter.finish(outcome) }
         deletionWaiters.removeAll { $0.isDone }
     }
 
-    /// This is no longer the leader.
+    /// Fails all pending deletions because this replica is no longer the leader.
     func failDeletions(_ error: ErrorCode) {
         let waiters = deletionWaiters
         deletionWaiters = []

@@ -2,34 +2,35 @@ internal import Bytes
 internal import Model
 internal import Ports
 
-/// What a fetch request asks for as a whole.
+/// The request-level parameters of a fetch, like Kafka's `FetchParams`.
 struct FetchTerms: Sendable {
     let reader: FetchReader
-    /// A node asks, with the rights of one, if only to look: a consumer tells no broker epoch.
+    /// True if the request comes from a node with a node's privileges, even if it only reads. A consumer sends no
+    /// broker epoch.
     let isByNode: Bool
     let minBytes: Int
     let maxBytes: Int
     let deadline: Instant
 
-    /// What a follower asks for at most whose disk is full (decision 0053): that of the first batch, which is sent
-    /// whole, it finds out whether there is room again.
+    /// The `maxBytes` that a follower with a full disk sends (decision 0053). The leader still returns the whole first
+    /// batch, which the follower uses to test whether it has space again.
     static let fullFollowersBytes = 1
 
-    /// Whether a follower asks that has no room for more.
+    /// True if the request comes from a follower whose disk is full.
     var isForFull: Bool { reader.isFollower && maxBytes <= Self.fullFollowersBytes }
 }
 
-/// The partitions of a fetch, found.
+/// The resolved partitions of a fetch and their current results.
 struct FetchPlan {
     /// Parts by owning shard.
     var partsByShard: [(shard: Int, parts: [FetchPart])]
-    /// One for each target; those of targets without a part stay as they are.
+    /// One result per target. Targets that could not be resolved to a part keep their initial result.
     var answers: [FetchAnswer]
-    /// Whether more targets may join: those that rest in the session.
+    /// True if idle partitions of the fetch session may join the fetch later.
     let mayGrow: Bool
 }
 
-/// One partition of a fetch, resolved and on its way to the partition's loop.
+/// One resolved partition of a fetch, which is passed to that partition's event loop.
 struct FetchPart: Sendable {
     /// Position in the operation's list of targets.
     let index: Int
@@ -37,13 +38,12 @@ struct FetchPart: Sendable {
     let target: FetchTarget
 }
 
-/// A fetch request under way: reads its partitions, which live on several loops, and waits for more until
-/// there is enough or the time is over. Lives on the connection's loop.
+/// A fetch request in progress, similar to Kafka's `DelayedFetch`. It reads its partitions on their event loops and
+/// waits until `minBytes` are available or the deadline passes. Confined to the connection's event loop.
 ///
-/// A round reads every partition. If that is too little, each loop gets a watch that fires on the first
-/// change past what the round saw, and the next round reads again. Rounds are numbered, so that a watch
-/// of an earlier round is recognised when it fires late. Partitions that rest in the session are no part of
-/// the rounds until they join.
+/// Each round reads every partition. If there is too little data, the operation registers a watch on each loop. The
+/// watch fires on the first change since that read and starts the next round. Rounds are numbered so that a late watch
+/// from an earlier round is ignored. Idle partitions of the fetch session are not read until they change and join.
 final class FetchOperation: ParkedFetch {
     private enum Phase {
         case reading(missing: Int)
@@ -52,14 +52,15 @@ final class FetchOperation: ParkedFetch {
     }
 
     private struct Steps {
-        /// Finds the partitions, as soon as they are to be read.
+        /// Resolves the partitions just before they are read.
         let plan: () -> FetchPlan
         let finish: ([FetchAnswer]) -> Void
     }
 
     private let home: Shard
     private let terms: FetchTerms
-    /// Nil once it is answered: its connection keeps it a while longer, and must not keep the request with it.
+    /// Nil after completion. The connection retains the operation a little longer, and must not retain the request with
+    /// it.
     private var steps: Steps?
     private var plan: FetchPlan?
     private var phase = Phase.answered
@@ -67,12 +68,12 @@ final class FetchOperation: ParkedFetch {
     private var isOverdue = false
     private var timer: TimerID?
     private var watches: [LoopBound<FetchWatch>] = []
-    /// Targets have joined since the plan was made.
+    /// True if targets have joined since the plan was built.
     private var hasGrown = false
     /// The charge for the records that the fetch has copied and keeps while it waits for `minBytes`.
     private var copies: ResponseReservation?
 
-    /// - Parameter finish: called once, with an answer for each target that was read.
+    /// - Parameter finish: Called once, with a result for each target that was read.
     init(
         home: Shard, terms: FetchTerms, plan: @escaping () -> FetchPlan,
         finish: @escaping ([FetchAnswer]) -> Void
@@ -91,14 +92,14 @@ final class FetchOperation: ParkedFetch {
         read()
     }
 
-    /// There is one more target.
+    /// Notifies the operation that an idle partition of the session has joined the fetch.
     func targetJoined() {
         guard !hasGrown else { return }
         hasGrown = true
         if case .waiting = phase { wakeSoon() }
     }
 
-    /// Posted: what else joins in this turn is then read in one go.
+    /// Posts the wakeup, so that one read covers all partitions that join in this loop iteration.
     private func wakeSoon() {
         LoopBound(self, on: home.loop).postGathered { [round] in $0.woken(round: round) }
     }
@@ -183,10 +184,10 @@ final class FetchOperation: ParkedFetch {
         if missing == 1 { read() }
     }
 
-    /// Whether what was read is worth an answer.
+    /// True if the results read so far are enough to send the response.
     private var isEnough: Bool {
         guard let plan else { preconditionFailure("a fetch reads before it decides") }
-        // Who asks for nothing has nothing to wait for.
+        // A fetch without partitions has nothing to wait for.
         return plan.answers.isEmpty && !plan.mayGrow
             || plan.answers.contains { $0.isUrgent || $0.isFull }
             || plan.answers.reduce(0) { $0 + $1.recordBytes } >= terms.minBytes
@@ -194,7 +195,7 @@ final class FetchOperation: ParkedFetch {
 
     private func wait() {
         phase = .waiting
-        // Strong: with no partition to watch, nothing else keeps a parked fetch alive.
+        // Capture `self` strongly. If no partition is watched, only this timer keeps the parked fetch alive.
         timer = timer ?? home.loop.arm(at: terms.deadline) { self.deadlineReached() }
         watches = []
         let me = LoopBound(self, on: home.loop)
@@ -228,7 +229,7 @@ final class FetchOperation: ParkedFetch {
         watches.append(watch)
     }
 
-    /// Something changed in a watched partition.
+    /// Starts the next round after a watched partition has changed.
     func woken(round: Int) {
         guard case .waiting = phase, round == self.round else { return }
         cancelWatches()
@@ -271,8 +272,8 @@ final class FetchOperation: ParkedFetch {
         steps.take()?.finish(answers)
     }
 
-    /// Each loop read as if it had the whole limit. What was found first stays whole, one batch of any size
-    /// if need be (KIP-74); the rest keeps to the limit.
+    /// Trims the results to `maxBytes`, because each loop read with the full limit. The first non-empty result is kept
+    /// whole, even if it is one oversized batch (KIP-74).
     private func limitTotal() {
         guard var answers = plan?.answers else { return }
         plan?.answers = []

@@ -3,12 +3,12 @@ internal import Model
 internal import Ports
 internal import Wire
 
-/// Writes a Fetch answer around records that stay where they are: in files or in shared blocks.
+/// An encoder for Fetch responses that leaves the records in their files or shared buffers instead of copying them.
 ///
-/// The generated `FetchResponse` would need the records in memory. This writes the same bytes, as a test
-/// compares for every version, and leaves a gap for each run of records.
+/// The generated `FetchResponse` needs the records in memory. This encoder writes the same bytes, which a test verifies
+/// for every version, and inserts each run of records by reference.
 struct FetchResponseRenderer: ~Copyable {
-    /// The answers of one topic, in order.
+    /// The partition results of one topic, in response order.
     struct Topic {
         let reference: TopicReference
         var partitions: [(index: Int32, answer: FetchAnswer)]
@@ -31,7 +31,7 @@ struct FetchResponseRenderer: ~Copyable {
             correlationID: correlationID, isFlexible: version >= 12, capacity: capacity)
     }
 
-    /// The whole frame, length included. `version` is one of 4 to 18.
+    /// Returns the complete frame, including the length prefix. `version` must be between 4 and 18.
     static func render(
         version: Int16, correlationID: Int32, error: ErrorCode, sessionID: Int32, topics: [Topic],
         nodes: [Node], pause: Duration = .zero
@@ -101,7 +101,7 @@ struct FetchResponseRenderer: ~Copyable {
     }
 
     private mutating func records(_ runs: [OutgoingPiece]) {
-        // Clients take "no records" as an empty run; null would stop some of them.
+        // Encode "no records" as an empty record set, because some clients fail on null.
         count(runs.reduce(0) { $0 + $1.count })
         frame.add(runs)
     }

@@ -1,11 +1,13 @@
 internal import Model
 
-/// One fetch session (KIP-227): what its client follows, so that requests and answers carry only changes.
+/// An incremental fetch session (KIP-227), like Kafka's `FetchSession`. It caches the client's partitions so that
+/// requests and responses carry only changes.
 ///
-/// A partition is *awake*, and read by each fetch, or *rests* behind a `SessionWatch`. It begins to rest only between
-/// fetches, so one that wakes can join each fetch under way, and is in none twice.
+/// A partition is either active (`awake`) and read by every fetch, or idle (`rest`) and skipped until its
+/// `SessionWatch` fires. A partition becomes idle only between fetches. When it wakes, it can therefore join every
+/// fetch in flight without appearing twice in any of them.
 final class FetchSession {
-    /// What the client was told last of a partition.
+    /// The offsets last sent to the client for a partition.
     struct Told: Equatable {
         var highWatermark: Offset = .none
         var logStartOffset: Offset = .none
@@ -13,26 +15,26 @@ final class FetchSession {
 
     let id: Int32
     let isFollower: Bool
-    /// Whether topics are named by id; a session does not mix both.
+    /// True if topics are identified by ID rather than by name. A session never mixes the two.
     let usesTopicIDs: Bool
-    /// Whose it is: to others it is none.
+    /// The principal that owns the session. Other principals get FETCH_SESSION_ID_NOT_FOUND.
     var principal = AccessRule.anonymous
     private(set) var epoch: Int32 = 1
     var lastUsed: Instant
     private(set) var targets: [FetchTarget] = []
     private(set) var told: [Told] = []
     private var positions: [FetchKey: Int] = [:]
-    /// For each partition the watch behind which it rests; nil while it is awake.
+    /// The watch of each idle partition, by position. Nil for an active partition.
     private var watches: [SessionWatch?] = []
-    /// Positions of those that are awake.
+    /// The positions of the active partitions.
     private var awake: Set<Int> = []
-    /// Fetches that are not answered yet; mostly one at most.
+    /// The fetches in flight, usually at most one.
     private var underWay: [FetchSessionUse] = []
-    /// Who asked last; nil before the first fetch.
+    /// The reader of the most recent fetch, or nil before the first fetch.
     private var reader: FetchReader?
     /// When a fetch last read all partitions.
     private(set) var lastWhole: Instant
-    /// Where the next answer begins, so that all partitions get their turn when answers are full.
+    /// The position at which the next response starts. It rotates so that full responses do not starve any partition.
     private var cursor = 0
 
     init(id: Int32, isFollower: Bool, usesTopicIDs: Bool, now: Instant) {
@@ -43,10 +45,10 @@ final class FetchSession {
         lastWhole = now
     }
 
-    /// The epoch after this one: 2,147,483,647 is followed by 1.
+    /// Increments the session epoch, which wraps from 2,147,483,647 to 1.
     func advanceEpoch() { epoch = epoch == .max ? 1 : epoch + 1 }
 
-    /// Adds a partition, or changes what is asked of it.
+    /// Adds a partition to the session or updates its fetch parameters.
     func update(_ target: FetchTarget) {
         if let position = positions[target.key] {
             wake(position)
@@ -77,7 +79,7 @@ final class FetchSession {
         watches.removeLast()
     }
 
-    /// Positions of the partitions that are awake, or of all; the one whose turn it is first.
+    /// Returns the positions of the active partitions, or of all partitions if `isWhole` is true, starting at `cursor`.
     func order(isWhole: Bool = false) -> [Int] {
         let listed =
             isWhole || awake.count == targets.count ? Array(targets.indices) : awake.sorted()
@@ -88,9 +90,9 @@ final class FetchSession {
 
     // MARK: Fetches
 
-    /// - Parameter isWhole: the fetch reads the partitions that rest too.
+    /// - Parameter isWhole: True if the fetch also reads the idle partitions.
     func beginFetch(by reader: FetchReader, isWhole: Bool, now: Instant) -> FetchSessionUse {
-        // What was nothing to one reader may be something to another.
+        // A partition that was idle for the previous reader may have data for this one.
         if reader != self.reader { targets.indices.forEach(wake) }
         let use = FetchSessionUse(self, order(isWhole: isWhole), isIncremental: self.reader != nil)
         self.reader = reader
@@ -99,22 +101,23 @@ final class FetchSession {
         return use
     }
 
-    /// A fetch is answered. True if what it has found settled may rest: nothing else was asked since, or is being read.
+    /// Ends a fetch. Returns true if its caught-up partitions may become idle, which requires that no later request has
+    /// arrived and no other fetch is in flight.
     func endFetch(_ use: FetchSessionUse) -> Bool {
         underWay.removeAll { $0 === use }
         return underWay.isEmpty && use.epoch == epoch
     }
 
-    /// The session is no more. A fetch that waits in it goes on with all partitions.
+    /// Closes the session. A parked fetch of this session continues with all partitions.
     func close() { targets.indices.forEach(wake) }
 
     fileprivate func processEnded() {
         for use in underWay { use.operation?.processEnded() }
     }
 
-    // MARK: Resting
+    // MARK: Idle partitions
 
-    /// The watch behind which a partition rests; nil while it is awake.
+    /// Returns the watch of an idle partition, or nil if the partition is active.
     func watch(at position: Int) -> SessionWatch? { watches[position] }
 
     func rest(_ position: Int, behind watch: SessionWatch) {
@@ -124,7 +127,7 @@ final class FetchSession {
         awake.remove(position)
     }
 
-    /// One that was cancelled while it fired is late.
+    /// Wakes the watch's partition. Ignores a watch that was cancelled while it was firing.
     func fired(_ watch: SessionWatch) {
         if let position = positions[watch.key], watches[position] === watch { wake(position) }
     }
@@ -136,12 +139,12 @@ final class FetchSession {
         for use in underWay { use.woke(targets[position], at: position) }
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
-    /// The partition at `position` was the last to be given data.
+    /// Records the last partition that returned data, so that the next response starts after it.
     func servedLast(_ position: Int) { cursor = position + 1 }
 
-    /// The client is told that its log is another than `asked` says. It may have said something newer since.
+    /// Marks a partition as diverged, unless the client has sent a different position since `asked`.
     func diverged(_ asked: FetchTarget, at position: Int) {
         guard targets[position].fetchOffset == asked.fetchOffset,
             targets[position].lastFetchedEpoch == asked.lastFetchedEpoch
@@ -149,7 +152,7 @@ final class FetchSession {
         targets[position].hasDiverged = true
     }
 
-    /// Whether `answer` says anything new about the partition at `position`; remembers it as told.
+    /// Records `answer` as sent and returns true if it contains anything new for the partition at `position`.
     func tell(_ answer: FetchAnswer, at position: Int) -> Bool {
         let news = Told(
             highWatermark: answer.highWatermark, logStartOffset: answer.logStartOffset)
@@ -157,7 +160,7 @@ final class FetchSession {
             news != told[position] || answer.error != .none || !answer.records.isEmpty
             || answer.divergingEpoch != nil || answer.preferredReplica != nil
             || answer.tellsHighWatermark
-        // After an error the client must hear of the partition again even if nothing changed.
+        // After an error, the next response must include the partition even if nothing has changed.
         told[position] = answer.error == .none ? news : Told()
         if targets[position].knownHighWatermark != Offset(.max), answer.error == .none {
             targets[position].knownHighWatermark = answer.highWatermark
@@ -166,10 +169,10 @@ final class FetchSession {
     }
 }
 
-/// The sessions of one loop, within a number of slots.
+/// The fetch sessions of one event loop, limited to a fixed number of slots, like Kafka's `FetchSessionCache`.
 ///
-/// When all slots are taken, a session idle for `evictionAge` gives way, or a consumer's to a follower's;
-/// else the newcomer gets none and keeps sending full requests.
+/// When the cache is full, a new session evicts one that has been unused for `evictionAge`. A follower's session may
+/// also evict a consumer's. Otherwise the client gets no session and keeps sending full fetch requests.
 ///
 /// A session id identifies the loop that holds the session, so a request on any connection finds it (decision 0081).
 struct FetchSessionCache {
@@ -202,7 +205,7 @@ struct FetchSessionCache {
 
     mutating func remove(_ id: Int32) { sessions.removeValue(forKey: id)?.close() }
 
-    /// Opens a session under an unused id drawn from `chance`; nil if no slot can be had.
+    /// Opens a session with an unused random ID drawn from `chance`. Returns nil if no slot is available.
     mutating func open(
         isFollower: Bool, usesTopicIDs: Bool, now: Instant, chance: () -> UInt64
     ) -> FetchSession? {

@@ -1,23 +1,23 @@
 internal import Model
 
-/// The partitions one fetch request is about, and the session it belongs to. Those that rest in the session join when
-/// they wake while the fetch waits.
+/// The partitions that one fetch request reads, and the session it belongs to. Idle partitions of the session are added
+/// if they change while the fetch is parked.
 final class FetchSessionUse {
-    /// 0 if there is none.
+    /// The session ID, or 0 for a sessionless fetch.
     let sessionID: Int32
-    /// The session's, while no later request has come.
+    /// The session's epoch when this fetch began. It stays current until a later request arrives.
     let epoch: Int32
-    /// Whether only news are answered.
+    /// True if the response includes only the partitions that changed.
     let isIncremental: Bool
-    /// Whether partitions of the session were left out.
+    /// True if the fetch started without some of the session's partitions.
     let isPartial: Bool
     private(set) var targets: [FetchTarget]
     /// For each target its position in the session; empty without a session.
     private(set) var positions: [Int]
-    /// Hears of partitions that join. It holds this in turn, until it is answered.
+    /// The operation to notify when a partition joins. The two objects retain each other until the fetch completes.
     var operation: FetchOperation?
 
-    /// Without a session.
+    /// Creates the state for a sessionless fetch.
     init(_ targets: [FetchTarget]) {
         self.targets = targets.count > 1 ? Self.withoutRepeats(targets) : targets
         (sessionID, epoch, positions) = (0, 0, [])
@@ -47,7 +47,7 @@ final class FetchSessionUse {
         return distinct
     }
 
-    /// A partition of the session rests no more.
+    /// Adds a previously idle partition of the session to this fetch.
     func woke(_ target: FetchTarget, at position: Int) {
         guard isPartial else { return }
         targets.append(target)

@@ -1,22 +1,22 @@
 internal import Configuration
 internal import Model
 
-/// What every fetch asks of the node's configuration, read once: to look a setting up takes longer than to find a
-/// partition.
+/// The node settings that every fetch needs. They are cached because a setting lookup costs more than a partition
+/// lookup.
 struct FetchSettings: Sendable {
-    /// How long a follower's fetch waits at the leader.
+    /// The longest time that a follower's fetch waits at the leader.
     let waitMax: Duration
-    /// How long a fetcher's request may take.
+    /// The timeout of a replica fetcher's requests.
     let socketTimeout: Duration
-    /// Of its connection; -1 for the kernel's choice.
+    /// The socket receive buffer size of a replica fetcher, or -1 for the OS default.
     let receiveBufferBytes: Int
-    /// What a follower asks for, of one partition and in all.
+    /// The byte limits of a follower's fetch, per partition and per response.
     let partitionMaxBytes: Int32
     let responseMaxBytes: Int32
-    /// How long a session leaves out partitions that rest: a sixth of `replica.lag.time.max.ms`, for a follower
-    /// counts as caught up when it was last seen to be.
+    /// The longest time that a session skips idle partitions: a sixth of `replica.lag.time.max.ms`. The leader
+    /// refreshes a follower's last caught-up time only when a fetch reads the partition.
     let restMax: Duration
-    /// Where this broker is, and whether consumers are sent to replicas of their rack.
+    /// This broker's rack, and whether consumers are redirected to replicas in their own rack (KIP-392).
     let rack: Identifier?
     let sendsConsumersNear: Bool
 

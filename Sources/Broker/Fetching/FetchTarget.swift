@@ -8,7 +8,7 @@ enum TopicReference: Hashable, Sendable {
     case name(Identifier)
     case id(TopicID)
 
-    /// What the asker is told where there is no such topic.
+    /// The error to return if the topic does not exist.
     var errorIfUnknown: ErrorCode {
         switch self {
         case .name: .unknownTopicOrPartition
@@ -17,53 +17,55 @@ enum TopicReference: Hashable, Sendable {
     }
 }
 
-/// A partition as a fetch request names it.
+/// A partition as identified in a fetch request.
 struct FetchKey: Hashable, Sendable {
     let topic: TopicReference
     let partition: Int32
 }
 
-/// One partition that a client or follower asks for.
+/// The fetch parameters for one partition, from a consumer or a follower.
 struct FetchTarget: Sendable {
     let key: FetchKey
     var fetchOffset: Offset
     var maxBytes: Int
-    /// `.none`: no check wanted.
+    /// `.none` skips the leader epoch check.
     var currentLeaderEpoch: LeaderEpoch
-    /// `.none` from clients that do not tell.
+    /// `.none` if the client does not send it.
     var lastFetchedEpoch: LeaderEpoch
-    /// Where a follower's log begins; `.none` from consumers.
+    /// The follower's log start offset. `.none` for consumers.
     var logStartOffset = Offset.none
-    /// What a follower knows to be committed, if it wants to hear at once of more (KIP-1166); `.max` if not.
+    /// The follower's high watermark, if it wants an immediate response when that can advance (KIP-1166). Otherwise
+    /// `.max`.
     var knownHighWatermark = Offset(.max)
-    /// A follower asks that has no room for more.
+    /// True if the request comes from a follower whose disk is full.
     var isForFull = false
-    /// Its session has told the asker to cut his log: what he said before is no promise, even if retention takes the
-    /// place where the two logs part.
+    /// True once the session has returned a diverging epoch for this fetch offset. The offset then never counts as an
+    /// acknowledgement, even if retention deletes the point at which the logs diverge.
     var hasDiverged = false
 
-    /// Whether the asker would learn from `highWatermark`: its own lies inside its own log.
+    /// Returns true if `highWatermark` would advance the follower's high watermark, which is capped at its log end
+    /// offset.
     func lacks(_ highWatermark: Offset) -> Bool {
         min(highWatermark, fetchOffset) > knownHighWatermark
     }
 }
 
-/// Where a consumer is, for reading from a near replica (KIP-392).
+/// A consumer's location, used to choose a preferred read replica (KIP-392).
 struct ClientPlace: Equatable, Sendable {
-    /// Empty if it does not tell.
+    /// The client's rack, or empty if it sent none.
     let rack: Identifier
-    /// The name of the listener that it came to.
+    /// The name of the listener that the client connected to.
     let listener: String
-    /// It calls itself replica -2: a tool that looks at what each replica has.
+    /// True if the client sent replica ID -2, which debugging tools use to read from any replica.
     var isTool = false
 }
 
-/// Who fetches, and what it may see.
+/// The kind of client that sent a fetch, which determines how far it may read.
 enum FetchReader: Equatable, Sendable {
-    /// Up to the high watermark or, read_committed, the last stable offset. One without a place is served by
-    /// leaders only.
+    /// Reads up to the high watermark, or up to the last stable offset with `read_committed`. A consumer without a
+    /// `ClientPlace` is served only by leaders.
     case consumer(readCommitted: Bool, at: ClientPlace?)
-    /// Up to the log's end; its fetch offset acknowledges everything below.
+    /// Reads up to the log end offset. Its fetch offset acknowledges all earlier offsets.
     case follower(BrokerID, BrokerEpoch)
 
     var isFollower: Bool {
@@ -71,7 +73,7 @@ enum FetchReader: Equatable, Sendable {
     }
 }
 
-/// What one partition answers.
+/// The result of a fetch for one partition.
 struct FetchAnswer: Sendable {
     struct Aborted: Sendable, Equatable {
         let producerID: ProducerID
@@ -88,37 +90,39 @@ struct FetchAnswer: Sendable {
     var lastStableOffset: Offset = .none
     var logStartOffset: Offset = .none
     var divergingEpoch: OffsetAndEpoch?
-    /// Told with NOT_LEADER_OR_FOLLOWER and FENCED_LEADER_EPOCH (KIP-951).
+    /// The leader hint that accompanies NOT_LEADER_OR_FOLLOWER and FENCED_LEADER_EPOCH (KIP-951).
     var currentLeader: Leader?
-    /// Where the consumer shall go on reading; there are no records then.
+    /// The replica that the consumer should fetch from next. If set, the result has no records.
     var preferredReplica: BrokerID?
-    /// Tells a follower of a high watermark that it wants to know at once.
+    /// True if the result carries a newer high watermark that the follower asked to receive immediately.
     var tellsHighWatermark = false
-    /// Nil where the answer has no list, as for read_uncommitted.
+    /// Nil if the response has no such list, as with `read_uncommitted`.
     var abortedTransactions: [Aborted]?
     /// Whole batches, in order.
     var records: [OutgoingPiece] = []
-    /// The limit of the whole answer left no room for all of them.
+    /// True if the records were trimmed to fit the response's size limit.
     private(set) var isCut = false
-    /// That limit, not the partition's own, kept whole batches out when they were read: there is no use in waiting.
+    /// True if the response's size limit, rather than the partition's, excluded batches. Waiting for more is then
+    /// pointless.
     var isFull = false
     /// True if a size limit left out records that the reader may see.
     var hasMore = false
     /// True if acknowledged records become visible with the leader's next syncs (see `ReadBarrier`).
     var lacksAcknowledged = false
-    /// Up to where the reader may see, at the time of reading: a change past it is worth waking for.
+    /// The offset up to which the reader could read at that time. A parked fetch is woken when it changes.
     var readableEnd: Offset = .none
-    /// Present if reading again would bring nothing, and do nothing, until the partition changes.
+    /// Set if another read would return nothing and have no effect until the partition changes.
     var settled: Settled?
 
     var recordBytes: Int { records.reduce(0) { $0 + $1.count } }
 
-    /// Whether the client should hear this at once, however little data there is.
+    /// True if the response must be sent immediately, regardless of `minBytes`.
     var isUrgent: Bool {
         error != .none || divergingEpoch != nil || preferredReplica != nil || tellsHighWatermark
     }
 
-    /// Whether something is wrong here: not with who asks, nor with what changes in a cluster that works.
+    /// True if the error counts as a failed fetch in the metrics. Client errors and those expected in normal operation
+    /// do not.
     var isFailure: Bool { error != .none && !Self.refusals.contains(error) }
 
     private static let refusals: Set<ErrorCode> = [
@@ -134,8 +138,8 @@ struct FetchAnswer: Sendable {
         return answer
     }
 
-    /// Cuts the records to `limit` bytes. A cut batch at the end is legal; readers ignore it. Where not even the first
-    /// fits none are left: readers would fail, for it looks as if it never will.
+    /// Trims the records to `limit` bytes. A partial last batch is valid, and clients ignore it. If the first batch
+    /// does not fit, all records are dropped, because a client would treat a partial first batch as too large and fail.
     mutating func limitRecords(to limit: Int) {
         isCut = true
         guard let first = records.first, let size = Self.firstBatchBytes(of: first), size <= limit
@@ -161,7 +165,7 @@ struct FetchAnswer: Sendable {
         records = kept
     }
 
-    /// The size of the batch that a piece begins with; nil if it cannot be read, which its next reader will tell of.
+    /// Returns the size of the first batch in `piece`, or nil if it cannot be read. The next read reports that error.
     private static func firstBatchBytes(of piece: OutgoingPiece) -> Int? {
         let head: SharedBytes
         switch piece {

@@ -2,16 +2,17 @@ internal import Bytes
 internal import Ports
 internal import Wire
 
-/// An answer around records that stay where they are: what is written between them becomes pieces of its own.
+/// A writer for response frames that include records without copying them. The bytes between runs of records become
+/// separate pieces.
 struct FrameWriter: ~Copyable {
     var writer: ByteWriter
-    /// Each with the number of bytes that were written before it.
+    /// The runs of records, each with the number of bytes written before it.
     private var gaps: [(position: Int, records: [OutgoingPiece])] = []
 
-    /// Begins with the frame's length and the answer's header.
+    /// Starts a frame with a length placeholder and the response header.
     init(correlationID: Int32, isFlexible: Bool, capacity: Int) {
         writer = ByteWriter(capacity: capacity)
-        writer.int32(0)  // the frame's length, known at the end
+        writer.int32(0)  // length placeholder, set by `finish`
         writer.int32(correlationID)
         if isFlexible { writer.unsignedVarint(0) }
     }
@@ -20,7 +21,7 @@ struct FrameWriter: ~Copyable {
         if !records.isEmpty { gaps.append((writer.count, records)) }
     }
 
-    /// The whole frame, length included.
+    /// Returns the complete frame, including the length prefix.
     consuming func finish() throws(EncodeError) -> [OutgoingPiece] {
         let written = writer.finish()
         var pieces: [OutgoingPiece] = []

@@ -1,5 +1,5 @@
-/// Numbers keys from 0, in the order in which they come first. Equal keys mostly come in one run, as the partitions of
-/// a topic do: nothing is hashed or allocated before the first run ends.
+/// A map that numbers keys from 0 in order of first appearance. It is optimized for consecutive equal keys, such as the
+/// topic of successive partitions, and does not hash or allocate until the first run of equal keys ends.
 struct Positions<Key: Hashable> {
     private var current: (key: Key, position: Int)?
     private var count = 0

@@ -7,7 +7,7 @@ internal import Telemetry
 internal import Wire
 internal import WireMessages
 
-/// What became of a fetch: records, truncations, and errors of one partition or of all.
+/// Handles fetch responses: records, truncations, and partition-level and request-level errors.
 extension ReplicaFetcher {
     func answered(_ result: Result<FetchResponse, PeerError>, to number: UInt64) {
         inFlight -= 1
@@ -43,7 +43,8 @@ extension ReplicaFetcher {
         }
     }
 
-    /// The request failed as a whole: everything is asked anew in a new session, after a pause.
+    /// Handles a request-level failure. Closes the connection and, after a backoff, fetches all partitions in a new
+    /// session.
     func failed(_ cause: String) {
         if failures == 0 {
             shard.node.log.info(
@@ -83,7 +84,7 @@ extension ReplicaFetcher {
         _ data: FetchResponse.PartitionData, of key: PartitionKey, to number: UInt64
     ) {
         guard let member = members[key], let follower = member.partition.follower else { return }
-        // A partition that changed while the request was under way is asked anew.
+        // Ignore the result if the partition changed while the request was in flight. It will be fetched again.
         guard member.toldIn <= number, member.toldEpoch == follower.leaderEpoch,
             member.toldOffset == follower.logEnd, !member.isSyncing
         else { return }
@@ -119,7 +120,7 @@ extension ReplicaFetcher {
         partition.leaderToldHighWatermark(
             Offset(data.highWatermark), logStart: Offset(data.logStartOffset))
         member.lag = max(0, data.highWatermark - partition.log.logEndOffset.rawValue)
-        // Somebody may wait for all replicas to begin where the leader does.
+        // Report the new log start offset promptly, because a DeleteRecords request may be waiting for it.
         if member.toldStart != partition.log.logStartOffset { markChanged(member) }
         guard !records.isEmpty, partition.follower != nil else { return }
         if partition.mayPromiseEnd {
@@ -150,7 +151,8 @@ extension ReplicaFetcher {
         }
     }
 
-    /// Leaves a partition out for a while: the leader does not know what we know, or the reverse.
+    /// Backs off one partition after an error, which usually means that the leader's metadata is behind or ahead of
+    /// ours.
     private func delay(_ key: PartitionKey) {
         guard let member = members[key] else { return }
         let pause = Self.partitionBackoff.doubled(member.failures, upTo: Self.backoffMax)
@@ -161,7 +163,7 @@ extension ReplicaFetcher {
         askAgain(key, at: until)
     }
 
-    /// The leader no longer has what follows our end: begin anew where it begins.
+    /// Handles OFFSET_OUT_OF_RANGE by requesting the leader's log start offset and restarting the log there.
     private func restart(_ partition: Partition) {
         guard let connection, let follower = partition.follower else { return }
         var request = ListOffsetsRequest()
@@ -188,7 +190,7 @@ extension ReplicaFetcher {
                 let before = partition.log.logEndOffset
                 try partition.restart(at: Offset(answer.offset))
                 guard partition.log.logEndOffset != before else {
-                    // Out of range at the same end again would go round without a pause.
+                    // The log end offset is unchanged, so back off to avoid a busy loop of OFFSET_OUT_OF_RANGE errors.
                     self.delay(partition.key)
                     return
                 }

@@ -6,14 +6,14 @@ internal import Replication
 internal import Wire
 internal import WireMessages
 
-/// What the next fetch asks for: in a session, only what is news.
+/// Builds fetch requests. Within a session, a request lists only the partitions that changed.
 extension ReplicaFetcher {
     func nextRequest() -> FetchRequest {
         let settings = shard.node.fetching
         var request = FetchRequest()
         request.replicaState.replicaID = shard.nodeID.rawValue
         request.replicaState.replicaEpoch = shard.brokerEpoch.rawValue
-        // What opens a session is answered at once, so that members who join meanwhile do not wait.
+        // A request that opens a session does not wait, so that partitions added in the meantime are not delayed.
         let wait = sessionID == 0 && !isWithoutSession ? .zero : settings.waitMax
         request.maxWaitMs = Int32(wait.inMilliseconds)
         request.minBytes = 1
@@ -29,7 +29,7 @@ extension ReplicaFetcher {
         changed = []
         var topics = Positions<TopicID>()
         for key in keys {
-            // A member that left and came back stands in the list twice.
+            // A partition that was removed and added again appears in the list twice.
             guard let member = members[key], member.isChanged || sessionID == 0,
                 let asked = ask(member)
             else { continue }
@@ -44,7 +44,7 @@ extension ReplicaFetcher {
             }
         }
         if sessionID != 0 {
-            // One that is back is told above: a Kafka leader forgets last.
+            // Do not forget a partition that was added again above. A Kafka leader applies removals last.
             for key in forgotten where members[key]?.isTold != true {
                 var topic = FetchRequest.ForgottenTopic()
                 topic.topicID = key.topicID.uuid
@@ -63,16 +63,16 @@ extension ReplicaFetcher {
             .map(\.partition.key)
     }
 
-    /// How long a partition that is held, throttled or being repaired is left out before it is looked at again.
+    /// The delay before rechecking a partition that is blocked, throttled or being repaired.
     private static let lookPause = Duration.milliseconds(100)
 
-    /// Leaves a partition out of the session, and takes it in again later.
+    /// Removes a partition from the session and reconsiders it after `pause`.
     private func leaveOut(_ member: Member, for pause: Duration) {
         untell(member)
         askAgain(member.partition.key, at: shard.loop.now + pause)
     }
 
-    /// The leader's session has to forget a partition, if it knows of it.
+    /// Removes a partition from the leader's session with the next request, if the session contains it.
     private func untell(_ member: Member) {
         guard member.isTold else { return }
         member.isTold = false
@@ -84,20 +84,21 @@ extension ReplicaFetcher {
         guard !member.isSyncing else { return nil }
         let partition = member.partition
         guard let follower = partition.follower else { return nil }
-        // Each fetch repeats what the session was told last, and a log that was cut keeps that promise no more.
+        // Every fetch implicitly repeats the session's last offset, which is a false acknowledgement after a
+        // truncation.
         if member.toldOffset > follower.logEnd { untell(member) }
         guard member.pausedUntil <= shard.loop.now else {
             untell(member)
             return nil
         }
-        // An answer that is on its way must not be appended either.
+        // Also discard the records of any response that is in flight.
         if partition.isHeld { member.toldIn = .max }
         guard !partition.isHeld, !partition.isHeldBack, !partition.isBeingFilled else {
             leaveOut(member, for: Self.lookPause)
             return nil
         }
         guard partition.mayPromiseEnd else {
-            // Cut, or written before this leadership, and not synced yet: ask once it is.
+            // A truncation, or records from before this leader epoch, must be synced before the partition is fetched.
             member.isSyncing = true
             syncing += 1
             partition.syncIfNeeded()
@@ -115,7 +116,8 @@ extension ReplicaFetcher {
         asked.lastFetchedEpoch = (partition.log.latestEpoch ?? .none).rawValue
         asked.logStartOffset = partition.log.logStartOffset.rawValue
         asked.partitionMaxBytes = shard.node.fetching.partitionMaxBytes
-        // Consumers read here: what is committed must be known without waiting for the next record.
+        // Consumers may read from this follower, so it needs high watermark updates without waiting for the next
+        // record.
         if shard.node.fetching.sendsConsumersNear {
             asked.highWatermark = follower.highWatermark.rawValue
         }

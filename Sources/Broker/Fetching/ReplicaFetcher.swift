@@ -9,23 +9,23 @@ internal import Telemetry
 internal import Wire
 internal import WireMessages
 
-/// Copies partitions of one leader into one directory of this node, over one connection and one fetch
-/// session (KIP-227). Lives on the partitions' loop.
+/// A fetcher that replicates partitions from one leader into one log directory, like Kafka's `ReplicaFetcherThread`. It
+/// uses one connection and one fetch session (KIP-227), and is confined to the partitions' event loop.
 ///
-/// A cycle: fetch, append what came, wait for the group commit, fetch on. The next fetch leaves only when
-/// everything of the last answer is durable, because its offsets are promises. The leader parks a fetch that
-/// has nothing to bring; when a partition joins meanwhile, one more fetch is sent behind the parked one,
-/// which a Martlet leader then answers at once (and a Kafka leader within `replica.fetch.wait.max.ms`).
+/// Each cycle fetches, appends the records and waits for the group commit. The next fetch is sent only when the
+/// previous response is durable, because fetch offsets acknowledge records. The leader parks a fetch that has no data.
+/// If a partition is added in the meantime, a second fetch is pipelined behind the parked one. A Martlet leader then
+/// responds immediately, and a Kafka leader within `replica.fetch.wait.max.ms`.
 final class ReplicaFetcher {
-    /// Replica fetches have topic ids and broker epochs (KIP-903); from v18 on they may tell a high watermark
+    /// The Fetch versions used. All have topic IDs and broker epochs (KIP-903), and v18 adds the high watermark
     /// (KIP-1166).
     static let versions: ClosedRange<Int16> = 15...18
-    /// A parked fetch, and one behind it.
+    /// The limit on requests in flight: one parked fetch and one pipelined behind it.
     static let inFlightMax = 2
-    /// Pause after a failed request.
+    /// The initial backoff after a failed request.
     static let backoff = Duration.milliseconds(50)
-    /// Pause after a partition's error. Mostly the leader is about to hear of its leadership, and producers wait for
-    /// the ISR to have what they write meanwhile.
+    /// The initial backoff after a partition error. It is short because the leader is usually about to learn of its
+    /// election, and producers are already waiting for the ISR.
     static let partitionBackoff = Duration.milliseconds(2)
     static let backoffMax = Duration.seconds(1)
 
@@ -38,39 +38,39 @@ final class ReplicaFetcher {
     private var isStallReportDue = false
     var sessionID: Int32 = 0
     var sessionEpoch: Int32 = 0
-    /// The leader had no session to give: full requests, which wait as others do.
+    /// True if the leader did not grant a session. The fetcher then sends full requests with the normal wait time.
     var isWithoutSession = false
     var inFlight = 0
     var requestNumber: UInt64 = 0
     var members: [PartitionKey: Member] = [:]
-    /// Members whose state must be told to the leader with the next request, in order.
+    /// The partitions whose state must be sent to the leader in the next request, in order.
     var changed: [PartitionKey] = []
-    /// Members the session must forget.
+    /// The partitions to remove from the session in the next request.
     var forgotten: [PartitionKey] = []
-    /// Members that wait for a sync; no request leaves before they are durable.
+    /// The number of partitions waiting for a sync. No request is sent until they are durable.
     var syncing = 0
     var failures = 0
     private var isPumpArmed = false
     /// True if a connection to the leader was established and its end has not been reported.
     private var wasConnected = false
-    /// Until then the leader is left alone.
+    /// The end of the current backoff. No request is sent before this time.
     var pausedUntil = Instant.zero
 
     final class Member {
         let partition: Partition
         var isChanged = false
         var isSyncing = false
-        /// In the leader's session.
+        /// True if the partition is in the leader's session.
         var isTold = false
-        /// What was told last, and in which request: answers to earlier ones are about another state.
+        /// The state last sent to the leader, and the number of that request. Responses to earlier requests are stale.
         var toldOffset = Offset.none
         var toldStart = Offset.none
         var toldEpoch = LeaderEpoch.none
         var toldIn = UInt64.max
         var failures = 0
-        /// Records that it is behind its leader, as last told.
+        /// The number of offsets by which the log lagged behind the leader's high watermark in the last response.
         var lag: Int64 = 0
-        /// Left out of requests until then.
+        /// The end of this partition's backoff, during which it is left out of requests.
         var pausedUntil = Instant.zero
 
         init(_ partition: Partition) { self.partition = partition }
@@ -82,7 +82,7 @@ final class ReplicaFetcher {
     }
 
     var isEmpty: Bool { members.isEmpty }
-    /// Records the farthest follower here is behind.
+    /// The largest lag, in offsets, among this fetcher's partitions.
     var maxLag: Int64 { members.values.lazy.map(\.lag).max() ?? 0 }
 
     // MARK: Members
@@ -105,7 +105,7 @@ final class ReplicaFetcher {
         pumpSoon()
     }
 
-    /// The partition's log is durable up to its end, or further than before.
+    /// Resumes fetching a partition after a sync, if its log is now durable up to its end.
     func ready(_ partition: Partition) {
         guard syncing > 0, let member = members[partition.key], member.partition === partition
         else { return }
@@ -116,7 +116,7 @@ final class ReplicaFetcher {
         pumpSoon()
     }
 
-    /// The partition's log ends or begins elsewhere than the leader was told.
+    /// Sends the partition again because its log start or end offset differs from what the leader last received.
     func again(_ partition: Partition) {
         guard members[partition.key]?.partition === partition else { return }
         askAgain(partition.key)
@@ -137,7 +137,7 @@ final class ReplicaFetcher {
         changed.append(member.partition.key)
     }
 
-    /// The leader's registration changed: it may be at another address, or back.
+    /// Handles a change to the leader's registration: reconnects if its address changed, and resets the backoff.
     func leaderChanged() {
         if let connection, let endpoint = leaderEndpoint,
             connection.host != endpoint.host || connection.port != endpoint.port
@@ -155,7 +155,7 @@ final class ReplicaFetcher {
 
     // MARK: Requests
 
-    /// Gathers what happens in this turn into one request.
+    /// Schedules a request for the end of this loop iteration, so that it includes all changes made until then.
     func pumpSoon() {
         guard !isPumpArmed else { return }
         isPumpArmed = true
@@ -183,9 +183,9 @@ final class ReplicaFetcher {
         guard syncing == 0 || reportsStall else { return }
         guard inFlight < Self.inFlightMax, shard.brokerEpoch != .none else { return }
         guard shard.loop.now >= pausedUntil else { return }
-        // The second request only carries news; the first may be empty, to go on listening.
+        // A second request is sent only if partitions changed. The first may be empty, to keep polling the leader.
         guard inFlight == 0 || !changed.isEmpty else { return }
-        // A session is opened by one request alone: two would open two, and split the members.
+        // Only one request may open a session. Two would open two sessions and split the partitions between them.
         guard inFlight == 0 || sessionID != 0 else { return }
         guard !members.isEmpty || !forgotten.isEmpty else { return }
         guard let connection = connectionToLeader() else {
@@ -195,7 +195,7 @@ final class ReplicaFetcher {
         requestNumber += 1
         let number = requestNumber
         let request = nextRequest()
-        // With nobody to listen for the leader answers at once: no reason to ask.
+        // Skip a request with no partitions to poll, because the leader would respond immediately.
         let isNews = !request.topics.isEmpty || !request.forgottenTopicsData.isEmpty
         guard isNews || (sessionID != 0 && members.values.contains { $0.isTold }) else {
             takeBackEpoch()
@@ -209,7 +209,7 @@ final class ReplicaFetcher {
 
     var timeout: Duration { shard.node.fetching.socketTimeout }
 
-    /// The request just made is not sent: its epoch is the next one's.
+    /// Rolls back the session epoch after a request was built but not sent.
     private func takeBackEpoch() {
         guard sessionID != 0 else { return }
         sessionEpoch = sessionEpoch == 1 ? .max : sessionEpoch - 1

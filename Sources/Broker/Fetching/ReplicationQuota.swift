@@ -4,7 +4,8 @@ internal import Ports
 internal import Replication
 internal import Synchronization
 
-/// What throttled replicas of this node may copy, one way, in a second (KIP-73). All loops draw on it together.
+/// The byte rate limit for this node's throttled replicas in one direction (KIP-73), like Kafka's
+/// `ReplicationQuotaManager`. All event loops share it.
 final class ReplicationQuota: Sendable {
     private let bucket = Mutex(RateBucket())
 
@@ -17,7 +18,7 @@ final class ReplicationQuota: Sendable {
         }
     }
 
-    /// Throttled replicas copied `bytes`.
+    /// Records that throttled replicas transferred `bytes`.
     func copied(_ bytes: Int, at now: Instant) {
         bucket.withLock { bucket in
             guard bucket.rate < .infinity else { return }
@@ -28,28 +29,29 @@ final class ReplicationQuota: Sendable {
 }
 
 extension Partition {
-    /// Whether records to `follower` wait because the leaders' rate is used up. Replicas in sync are not slowed down.
+    /// Returns true if records for `follower` must wait because the leader quota is exceeded. In-sync replicas are
+    /// exempt.
     func isHeldBack(for follower: BrokerID) -> Bool {
         guard isThrottled(for: follower) else { return false }
         return shard.node.leaderQuota.isExceeded(
             at: shard.loop.now, rate: shard.brokerSettings.int("leader.replication.throttled.rate"))
     }
 
-    /// Whether what `follower` gets counts for the leaders' rate.
+    /// Returns true if bytes sent to `follower` count against the leader quota.
     func isThrottled(for follower: BrokerID) -> Bool {
         leader?.inSyncReplicas.contains(follower) == false
             && settings.throttledLeaders.contains(
                 partition: key.partition, broker: shard.nodeID.rawValue)
     }
 
-    /// Whether what this follower gets counts for the followers' rate.
+    /// True if bytes fetched by this follower count against the follower quota.
     var isThrottledFollower: Bool {
         settings.throttledFollowers.contains(
             partition: key.partition, broker: shard.nodeID.rawValue)
             && !assigned.inSyncReplicas.contains(shard.nodeID)
     }
 
-    /// Whether this follower waits because the followers' rate is used up.
+    /// True if this follower must wait because the follower quota is exceeded.
     var isHeldBack: Bool {
         guard isThrottledFollower else { return false }
         return shard.node.followerQuota.isExceeded(

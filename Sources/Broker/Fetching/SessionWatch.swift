@@ -2,14 +2,14 @@ internal import Model
 internal import Ports
 internal import Synchronization
 
-/// A fetch session's interest in a partition that rests: one of which its client knows all there is to know.
+/// A watch on an idle partition of a fetch session, meaning one for which the client is fully up to date.
 ///
-/// The session's fetches leave that partition out until its watch fires, which it does once, at any change. So a fetch
-/// costs what has happened, however many partitions its session follows (decision 0061).
+/// The session's fetches skip the partition until the watch fires, which it does once, on any change. The cost of a
+/// fetch therefore depends on the number of changed partitions and not on the size of the session (decision 0061).
 final class SessionWatch: Sendable {
     let key: FetchKey
     let isFollower: Bool
-    /// Not the session itself: partitions keep dead watches for a while.
+    /// An ID rather than a reference, because partitions remove dead watches lazily and would retain the session.
     private let sessionID: Int32
     private let home: LoopBound<Shard>
     private let dead = Atomic(false)
@@ -23,17 +23,17 @@ final class SessionWatch: Sendable {
 
     var isDead: Bool { dead.load(ordering: .relaxed) }
 
-    /// On the partition's loop.
+    /// Wakes the partition in its session. Called on the partition's loop.
     func fire() {
         guard !dead.exchange(true, ordering: .relaxed) else { return }
         home.runGathered { $0.sessions[self.sessionID]?.fired(self) }
     }
 
-    /// On the session's loop, which need not wake the partition's for it.
+    /// Cancels the watch from the session's loop without waking the partition's loop.
     func cancel() { dead.store(true, ordering: .relaxed) }
 }
 
-/// A partition was read, and has nothing for its reader before something changes.
+/// A record that a partition was read and has nothing more for its reader until it changes.
 struct Settled: Sendable {
     let partition: PartitionKey
     /// `WatchList.changeCount` at that time.

@@ -11,8 +11,9 @@ extension Shard {
         case refused(ErrorCode)
     }
 
-    /// The shard that owns all partitions of a request which opens a session. A follower's fetcher asks for those of
-    /// one of its loops: with as many loops here they are of one loop too, and the connection does best to live there.
+    /// Returns the shard that owns all partitions of a request that opens a session, or nil if there is no such shard.
+    /// A replica fetcher requests the partitions of one of its loops. If both brokers have the same number of loops,
+    /// those partitions share a loop here too, and that loop is the best one to serve the connection.
     func owner(ofAllIn request: FetchRequest) -> Int? {
         guard request.sessionEpoch == 0 else { return nil }
         var owner: Int?
@@ -113,20 +114,21 @@ extension Shard {
             return .refused(.fetchSessionIdNotFound)
         }
         guard !session.targets.isEmpty else {
-            // Nothing is left to follow: the slot is for others, and the answer tells so.
+            // The session is empty. Free its slot and report that with session ID 0 in the response.
             sessions.remove(id)
             noteSessions()
             return .granted(FetchSessionUse(asked))
         }
         noteSessions()
-        // Who does not wait would miss a watch that is firing on another loop.
+        // A fetch that does not wait reads all partitions, because it could miss a watch that is firing on another
+        // loop.
         let isWhole =
             request.minBytes <= 0 || request.maxWaitMs <= 0
             || loop.now - session.lastWhole >= node.fetching.restMax
         return .granted(session.beginFetch(by: reader, isWhole: isWhole, now: loop.now))
     }
 
-    /// A fetch is answered: partitions that it has found settled rest, and others do not.
+    /// Updates the session after a fetch has completed. Caught-up partitions become idle, and the others become active.
     func endFetch(_ use: FetchSessionUse, _ answers: [FetchAnswer], isFollower: Bool) {
         guard let session = sessions[use.sessionID], session.endFetch(use) else { return }
         var resting: [(watch: SessionWatch, since: Settled)] = []
@@ -191,24 +193,24 @@ extension Shard {
         }
     }
 
-    /// Counts what a topic's partitions have answered.
+    /// Records a topic's fetch results in the metrics.
     func count(_ topic: FetchResponseRenderer.Topic, isFollower: Bool) {
         let bytes = topic.partitions.reduce(0) { $0 + $1.answer.recordBytes }
-        // Of followers only bytes are counted.
+        // For followers, only bytes are counted.
         guard bytes > 0 || !isFollower, let name = self.topic(topic.reference)?.name else { return }
         metrics.read(
             topic: name, bytes: bytes, partitions: topic.partitions.count, isFollower: isFollower)
     }
 
-    /// Whether the answer for a target goes to the client; within a session it is remembered as told.
+    /// Returns true if a partition's result belongs in the response, and records it as sent in the session.
     func tell(_ answer: FetchAnswer, of index: Int, in use: FetchSessionUse) -> Bool {
         guard use.sessionID != 0 else { return true }
         let position = use.positions[index]
-        // The session may have been evicted, or changed by a request behind this one, meanwhile.
+        // The session may have been evicted, or changed by a later request, in the meantime.
         guard let session = sessions[use.sessionID], position < session.targets.count,
             session.targets[position].key == use.targets[index].key
         else { return true }
-        // What was cut may be of no use to the client: its turn is still to come.
+        // Trimmed records may be unusable for the client, so that partition keeps its turn.
         if !answer.records.isEmpty, !answer.isCut { session.servedLast(position) }
         if answer.divergingEpoch != nil { session.diverged(use.targets[index], at: position) }
         return session.tell(answer, at: position) || !use.isIncremental

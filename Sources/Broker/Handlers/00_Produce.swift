@@ -6,7 +6,14 @@ internal import Records
 internal import Transactions
 internal import WireMessages
 
-/// Produce, v3 to v13 (KIP-98, 467, 516, 890, 951).
+/// The handler for Produce (v3 to v13), which appends record batches to partitions.
+///
+/// - v3: adds the transactional ID and record format v2 (KIP-98).
+/// - v4: can return KAFKA_STORAGE_ERROR. Earlier versions receive NOT_LEADER_OR_FOLLOWER instead.
+/// - v8: returns per-record errors and an error message (KIP-467).
+/// - v10: returns the current leader and its endpoint after a leader change (KIP-951).
+/// - v12: adds the partition to the transaction implicitly (KIP-890).
+/// - v13: identifies topics by ID (KIP-516).
 enum ProduceHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: ProduceRequest = try scope.request()
@@ -20,7 +27,7 @@ enum ProduceHandler {
         let plan = ProducePlan(
             request, version: exchange.version, image: shard.image, connection: connection)
         let acknowledgement = Acknowledgement(rawValue: request.acks)
-        // Counted before it is written, so that nothing more is taken of a client in debt on this connection.
+        // Charge the quota before the append, so that the connection stops reading as soon as the client exceeds it.
         let pause = shard.charge(exchange.frame.count, to: exchange, .producerByteRate)
         let pauseEnd = shard.loop.now + pause
         connection?.mute(for: pause)
@@ -48,7 +55,7 @@ enum ProduceHandler {
         _ acknowledgement: Acknowledgement?, pause: Duration
     ) {
         guard acknowledgement != Acknowledgement.none else {
-            // Without an answer, a closed connection is all that can tell of an error.
+            // With acks=0 there is no response, so closing the connection is the only way to signal an error.
             if outcomes.contains(where: { $0.error != .none }) {
                 exchange.closeConnection()
             } else {
@@ -62,19 +69,19 @@ enum ProduceHandler {
     }
 }
 
-/// First version whose answer names the new leader (KIP-951).
+/// The first version whose response includes the current leader (KIP-951).
 private let leadersToldFrom: Int16 = 10
 
-/// A Produce request's partitions in one list, each with its place in the request.
+/// The partitions of a Produce request as a flat list, each with its position in the request.
 private struct ProducePlan {
     private let request: ProduceRequest
-    /// How many parts the request has.
+    /// The number of partition entries in the request.
     private(set) var count = 0
-    /// Parts that go to a partition.
+    /// The entries to append.
     private(set) var parts: [ProducePart] = []
-    /// Parts that are the first of their producers.
+    /// The positions and keys of the entries that hold a producer's first batch (sequence number 0).
     private(set) var firsts: [(Int, FirstBatches.Key)] = []
-    /// Parts that cannot go to a partition.
+    /// The positions and errors of the entries that are rejected before the append, such as those of unknown topics.
     private(set) var refused: [(Int, ProduceOutcome)] = []
 
     init(
@@ -118,7 +125,8 @@ private struct ProducePlan {
                         transactionalID: id,
                         producer: ProducerClaim(header.producerID, epoch: header.producerEpoch),
                         isLeaders: version >= Shard.enlistingProduce)
-                    // Its epoch tells a new transaction from one whose beginning is lost.
+                    // From v12 the producer epoch distinguishes a new transaction from one whose first batches were
+                    // lost.
                     if version >= Shard.enlistingProduce { part.mustBeKnown = true }
                 }
                 parts.append(part)
@@ -126,7 +134,8 @@ private struct ProducePlan {
         }
     }
 
-    /// Notes a producer's batch. Answers whether the log must know its producer.
+    /// Tracks a batch of an idempotent producer. Returns true if the log must already have state for that producer in
+    /// order to accept the batch.
     private mutating func note(
         _ position: Int, _ topic: ProduceRequest.TopicProduceData, _ partition: Int32,
         _ header: RecordBatchHeader, _ connection: ClientConnection?

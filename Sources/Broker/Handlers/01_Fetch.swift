@@ -5,8 +5,17 @@ internal import Ports
 internal import Wire
 internal import WireMessages
 
-/// Fetch from a broker, v4 to v18 (KIP-74, 227, 320, 392, 516, 595, 903, 951, 1166). Followers fetch through
-/// it too. Not supported: tiered storage.
+/// The handler for Fetch (v4 to v18) on a broker listener, which returns records to consumers and followers, up to the
+/// request's size limit (KIP-74). Tiered storage is not supported.
+///
+/// - v7: adds incremental fetch sessions (KIP-227).
+/// - v9: adds the current leader epoch for fencing (KIP-320).
+/// - v11: adds the rack ID, so that consumers can fetch from followers (KIP-392).
+/// - v12: adds the last fetched epoch to detect log divergence (KIP-595).
+/// - v13: identifies topics by ID (KIP-516).
+/// - v15: adds the follower's broker epoch (KIP-903).
+/// - v16: returns the endpoint of the current leader (KIP-951).
+/// - v18: adds the follower's high watermark (KIP-1166).
 enum FetchHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: FetchRequest = try scope.request()
@@ -15,8 +24,8 @@ enum FetchHandler {
         let reader = FetchReader(
             request, version: version, listener: scope.exchange.listener.name)
         if reader.isFollower { scope.isByNode() }
-        // A follower has news, and who closes its session wants to go. Any other consumer's next fetch waits: one
-        // that has several under way would go round without a pause.
+        // A follower's fetch or a session close completes the waiting fetches on this connection. Other consumer
+        // fetches do not, because a consumer with several fetches in flight would then poll in a busy loop.
         if reader.isFollower || request.sessionEpoch == -1 && request.sessionID != 0 {
             scope.connection?.makeWay()
         }
@@ -103,13 +112,13 @@ enum FetchHandler {
     private static func plan(
         _ use: FetchSessionUse, _ shard: Shard, _ access: Access?, _ terms: FetchTerms
     ) -> FetchPlan {
-        // Not `Array(repeating:)`, which looks the type up each time.
+        // Avoid `Array(repeating:)`, which looks up the type metadata on every call.
         var answers = use.targets.indices.map { _ in FetchAnswer() }
         var found: [FetchPart] = []
         found.reserveCapacity(answers.count)
         var topic: (reference: TopicReference, id: TopicID?, isAllowed: Bool)?
         for (index, target) in use.targets.enumerated() {
-            // Partitions of a topic stand side by side.
+            // The partitions of a topic are adjacent, so each topic is resolved and authorized once.
             if topic?.reference != target.key.topic {
                 let found = shard.topic(target.key.topic)
                 let isAllowed =
@@ -127,7 +136,7 @@ enum FetchHandler {
                 answers[index] = .failure(target.key.topic.errorIfUnknown)
             }
         }
-        // The others first: they work while this loop does.
+        // Put this shard last, so that the other shards read their partitions in parallel with it.
         var parts = shard.node.byShard(found, \.key)
         if let own = parts.firstIndex(where: { $0.shard == shard.index }) {
             parts.append(parts.remove(at: own))
@@ -135,7 +144,7 @@ enum FetchHandler {
         return FetchPlan(partsByShard: parts, answers: answers, mayGrow: use.isPartial)
     }
 
-    /// Answers with how long the client must pause.
+    /// Sends the response and returns the client's throttle time.
     private static func answer(
         _ exchange: Exchange, _ shard: Shard, _ use: FetchSessionUse, _ answers: [FetchAnswer],
         isFollower: Bool
@@ -182,7 +191,7 @@ extension Access {
     }
 }
 
-/// Answers by topic, in the order in which the topics come first.
+/// The partition results of a fetch, grouped by topic in order of first appearance.
 private struct AnsweredTopics {
     private(set) var list: [FetchResponseRenderer.Topic] = []
     private var positions = Positions<TopicReference>()

@@ -4,7 +4,11 @@ internal import Raft
 internal import Wire
 internal import WireMessages
 
-/// Fetch of the metadata log, on a controller's listener (KIP-595, 630, 853, 1166).
+/// The handler for Fetch on a controller listener, which replicates the metadata log (KIP-595). The response can direct
+/// the replica to a snapshot (KIP-630).
+///
+/// - v17: adds the replica's directory ID (KIP-853).
+/// - v18: adds the replica's high watermark (KIP-1166).
 enum QuorumFetchHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: FetchRequest = try scope.request()

@@ -7,10 +7,18 @@ internal import Replication
 internal import Synchronization
 internal import WireMessages
 
-/// ListOffsets, v1 to v11 (KIP-79, 207, 320, 734, 1005, 1023). Nothing is in tiered storage, so the local
-/// start is the earliest offset and the tiered end is unknown.
+/// The handler for ListOffsets (v1 to v11), which looks up offsets by timestamp (KIP-79). Tiered storage is not
+/// supported, so the earliest local offset is the log start offset and the tiered offsets are unknown.
+///
+/// - v2: adds the isolation level.
+/// - v4: adds the current leader epoch for fencing and returns the offset's leader epoch (KIP-320).
+/// - v5: returns OFFSET_NOT_AVAILABLE while a new leader's high watermark may be stale (KIP-207).
+/// - v7: can look up the record with the largest timestamp (KIP-734).
+/// - v8: can look up the earliest local offset (KIP-405).
+/// - v9: can look up the latest tiered offset (KIP-1005).
+/// - v11: can look up the earliest offset that is pending upload (KIP-1023).
 enum ListOffsetsHandler {
-    /// The special positions of `protocol.md` §6.
+    /// The negative timestamp values that select a special offset.
     enum Position {
         static let latest: Int64 = -1
         static let earliest: Int64 = -2
@@ -19,7 +27,7 @@ enum ListOffsetsHandler {
         static let latestTiered: Int64 = -5
         static let earliestPendingUpload: Int64 = -6
 
-        /// The first version in which a client may ask for a position; nil if no version has it.
+        /// Returns the first request version that supports `timestamp`, or nil if no version does.
         static func firstVersion(of timestamp: Int64) -> Int16? {
             switch timestamp {
             case latest, earliest, 0...: 0
@@ -64,7 +72,7 @@ enum ListOffsetsHandler {
             ? .follower(BrokerID(request.replicaID), .none)
             : .consumer(
                 readCommitted: request.isolationLevel == 1,
-                // Tools ask each replica for its own; consumers their leader.
+                // Debugging tools (replica ID -2) may query any replica. Consumers must query the leader.
                 at: request.replicaID == -2
                     ? ClientPlace(
                         rack: "", listener: scope.exchange.listener.name, isTool: true) : nil)
@@ -169,7 +177,7 @@ enum ListOffsetsHandler {
         return response
     }
 
-    /// What a partition that lives on this loop answers.
+    /// Looks up the offset in a partition that this event loop owns.
     ///
     /// - Parameter large: Set if a search by timestamp stopped at a large batch. The result is then incomplete.
     static func answer(
@@ -194,7 +202,7 @@ enum ListOffsetsHandler {
         }
         let readsFiles = question.timestamp >= 0 || question.timestamp == Position.maxTimestamp
         guard !readsFiles || shard.descriptors.mayOpenFiles() else {
-            // librdkafka asks again after this one, and not after KAFKA_STORAGE_ERROR.
+            // librdkafka retries after LEADER_NOT_AVAILABLE but not after KAFKA_STORAGE_ERROR.
             answer.error = .leaderNotAvailable
             return answer
         }
@@ -221,7 +229,7 @@ enum ListOffsetsHandler {
         case Position.earliest, Position.earliestLocal:
             tell(log.logStartOffset, of: partition, &answer)
         case Position.latestTiered, Position.earliestPendingUpload:
-            // Nothing is tiered.
+            // Tiered storage is not supported, so the offset stays -1.
             break
         case Position.maxTimestamp, 0...:
             let target =
@@ -241,8 +249,8 @@ enum ListOffsetsHandler {
         return nil
     }
 
-    /// KIP-207: a new leader may know an older high watermark than clients have seen already, so it cannot
-    /// say where the end is, nor that a record is not there.
+    /// Returns a retriable error while a new leader's high watermark may be lower than one that clients have already
+    /// seen. Until then the leader cannot report the latest offset or that no record matches (KIP-207).
     private static func unavailability(of partition: Partition, _ question: Question) -> ErrorCode?
     {
         let isCurrent =

@@ -6,8 +6,17 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// Metadata, v0 to v13 (KIP-4, 227, 430, 516, 526). If auto-creation is enabled, a request for a missing topic starts
-/// its creation and returns UNKNOWN_TOPIC_OR_PARTITION without waiting, as in Kafka. The client retries.
+/// The handler for Metadata (v0 to v13), which returns the brokers, topics and partition leaders.
+///
+/// If auto-creation is enabled, a request for a missing topic starts its creation and returns
+/// UNKNOWN_TOPIC_OR_PARTITION without waiting, as in Kafka. The client retries.
+///
+/// - v1: a null topic list selects all topics and an empty list selects none (KIP-4).
+/// - v4: the request can disable topic auto-creation.
+/// - v6: returns LISTENER_NOT_FOUND if the leader does not have the client's listener.
+/// - v8: can return authorized operations (KIP-430). v11 removes those of the cluster.
+/// - v10: adds topic IDs (KIP-516).
+/// - v12: returns a null name for a topic ID that cannot be resolved.
 enum MetadataHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: MetadataRequest = try scope.request()
@@ -43,7 +52,7 @@ enum MetadataHandler {
     private static func topicsToCreate(
         _ request: MetadataRequest, _ version: Int16, _ shard: Shard, _ access: Access?
     ) -> (names: [Identifier], denied: [Identifier: ErrorCode]) {
-        // Before v4 a request could not forbid it.
+        // Before v4 a request cannot disable auto-creation.
         guard version < 4 || request.allowAutoTopicCreation else { return ([], [:]) }
         guard shard.brokerSettings.flag("auto.create.topics.enable") else { return ([], [:]) }
         var names: [Identifier] = []
@@ -99,7 +108,7 @@ enum MetadataHandler {
     }
 }
 
-/// A topic as it is asked for; asked for twice it is answered once.
+/// The key that deduplicates requested topics, so that each appears once in the response.
 private struct TopicWish: Hashable {
     let name: Identifier
     let id: UUID
@@ -111,7 +120,7 @@ private struct TopicWish: Hashable {
     }
 }
 
-/// How topics look to the clients of one listener.
+/// A builder of the topic entries in a Metadata response for one listener.
 private struct TopicView {
     let shard: Shard
     let listener: String

@@ -4,8 +4,16 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// OffsetCommit, v0 to v10 (KIP-211, 320, 345, 848). v0 and v1 are below what Kafka 4 takes and are not shown;
-/// clients that use them do not ask which versions there are, and would lose their place in silence.
+/// The handler for OffsetCommit (v0 to v10), which stores a group's committed offsets.
+///
+/// Kafka 4 has removed v0 and v1. This broker accepts them without advertising them, because the clients that use them
+/// do not send ApiVersions and would silently lose their offsets.
+///
+/// - v5: removes the retention time from the request (KIP-211).
+/// - v6: adds the leader epoch (KIP-320).
+/// - v7: adds the group instance ID for static membership (KIP-345).
+/// - v9: supports the member epochs of the consumer protocol (KIP-848).
+/// - v10: identifies topics by ID (KIP-848).
 enum OffsetCommitHandler {
     private static let topicIDsFrom: Int16 = 10
     private static let epochsFrom: Int16 = 9
@@ -71,7 +79,7 @@ enum OffsetCommitHandler {
     }
 }
 
-/// What requests say of an offset that is to be committed.
+/// The per-partition fields that OffsetCommit and TxnOffsetCommit requests have in common.
 protocol WireOffset {
     var partitionIndex: Int32 { get }
     var committedOffset: Int64 { get }
@@ -83,7 +91,7 @@ extension OffsetCommitRequest.OffsetCommitRequestPartition: WireOffset {}
 extension TxnOffsetCommitRequest.TxnOffsetCommitRequestPartition: WireOffset {}
 
 extension OffsetEntry {
-    /// An offset in the topic that a request means, nil if there is none.
+    /// Creates the entry for a partition of a commit request. `topic` is nil if the topic does not exist.
     init(_ wire: some WireOffset, of topic: TopicImage?, named name: Identifier) {
         self.init(
             topic: topic?.name ?? name, topicID: topic?.id ?? .zero,
@@ -95,10 +103,10 @@ extension OffsetEntry {
     }
 }
 
-/// The codes of a request about offsets: one for each, or one for all.
+/// The error codes of an offset operation: either one per entry or one for the whole request.
 struct OffsetCodes {
     private let each: [ErrorCode]
-    /// The error of the request as a whole, and what it is for people.
+    /// The top-level error code. `message` is its description.
     let all: ErrorCode
     let message: String?
 

@@ -5,12 +5,19 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// OffsetFetch, v1 to v10 (KIP-320, 447, 709, 848): where groups stand, of one group before v8 and of many from
-/// then on. A group that nobody knows stands nowhere, which is no error.
+/// The handler for OffsetFetch (v1 to v10), which returns committed offsets. An unknown group has no offsets and is not
+/// an error.
+///
+/// - v2: can fetch all offsets of the group, and adds a top-level error code.
+/// - v5: returns the leader epoch (KIP-320).
+/// - v7: can require stable offsets (KIP-447).
+/// - v8: fetches the offsets of several groups (KIP-709).
+/// - v9: adds the member ID and member epoch (KIP-848).
+/// - v10: identifies topics by ID (KIP-848).
 enum OffsetFetchHandler {
     static let groupsFrom: Int16 = 8
     static let topicIDsFrom: Int16 = 10
-    /// Before v2 there was no error but a partition's.
+    /// The first version with a top-level error code. Earlier versions report errors per partition.
     static let topLevelErrorFrom: Int16 = 2
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
@@ -46,12 +53,12 @@ enum OffsetFetchHandler {
     }
 }
 
-/// What is asked about one group.
+/// The part of an OffsetFetch request that concerns one group.
 struct OffsetQuestion: Sendable {
     struct Topic: Sendable {
         var name: Identifier
         var id: TopicID
-        /// What is wrong with the topic as it was named.
+        /// The error from resolving or authorizing the topic.
         var error = ErrorCode.none
         let partitions: [Int32]
 
@@ -65,11 +72,11 @@ struct OffsetQuestion: Sendable {
 
     let group: Identifier
     let claim: MemberClaim
-    /// Nil asks for everything.
+    /// The requested topics. Nil selects all committed offsets of the group.
     let topics: [Topic]?
-    /// What a transaction that goes on may change is not told (KIP-447).
+    /// If true, a partition with a pending transactional offset commit returns UNSTABLE_OFFSET_COMMIT (KIP-447).
     let mustBeStable: Bool
-    /// Ids by name, for answers about everything.
+    /// The metadata image that resolves topic names to IDs in a request for all offsets.
     let image: MetadataImage
     let usesIDs: Bool
     /// Decides which topics a request for all offsets returns.
@@ -119,7 +126,7 @@ struct OffsetQuestion: Sendable {
     }
 }
 
-/// Where one group stands.
+/// The committed offsets of one group, or the error for that group.
 struct OffsetAnswer: Sendable {
     struct Topic: Sendable {
         let name: Identifier
@@ -151,7 +158,7 @@ struct OffsetAnswer: Sendable {
 }
 
 extension GroupCoordinator {
-    /// Answers what is asked about a group; `error` says that what is known may not come to be.
+    /// Returns the requested offsets of a group. `error` is set if the group's pending writes failed to commit.
     fileprivate func answer(_ question: OffsetQuestion, _ error: ErrorCode) -> OffsetAnswer {
         let fault = error == .none ? mayTell(question) : error
         if let fault, fault != .none { return OffsetAnswer(failing: question, fault) }
@@ -177,7 +184,7 @@ extension GroupCoordinator {
         return answer
     }
 
-    /// What is told of a partition, where the group stands at `found`.
+    /// Returns the result for a partition whose committed offset is `found`.
     private func partition(
         _ index: Int32, of topic: Identifier, _ question: OffsetQuestion, _ found: CommittedOffset?
     ) -> OffsetAnswer.Partition {
@@ -203,7 +210,7 @@ extension GroupCoordinator {
                     continue
                 }
                 let id = question.image.topicID(named: topic) ?? .zero
-                // A client that goes by ids has no use for a topic that is gone.
+                // Skip a deleted topic if the response identifies topics by ID.
                 guard !question.usesIDs || id != .zero else { continue }
                 topics.append(OffsetAnswer.Topic(name: topic, id: id, partitions: []))
             }

@@ -5,17 +5,23 @@ internal import Ports
 internal import ShareState
 internal import WireMessages
 
-/// FindCoordinator, v0 to v6 (KIP-699, 932), for groups, transactional ids and share partitions: the leader of the
-/// key's partition of `__consumer_offsets`, `__transaction_state` or `__share_group_state`. They are made when first
-/// asked for.
+/// The handler for FindCoordinator (v0 to v6), which returns the coordinator of a group, transactional ID or share
+/// partition.
 ///
-/// A broker without a lease does not name itself: another may have taken its place long ago, and a client that reaches
-/// nobody else would ask it again and again.
+/// The coordinator is the leader of the key's partition of `__consumer_offsets`, `__transaction_state` or
+/// `__share_group_state`. The first request that needs one of these topics creates it.
+///
+/// A broker that has lost its lease and its contact with the controller does not return itself. Another broker may have
+/// replaced it, and a client that reaches only this broker would keep retrying against it.
+///
+/// - v1: adds the key type, which allows transactional IDs.
+/// - v4: looks up several keys (KIP-699).
+/// - v6: adds share partition keys (KIP-932).
 enum FindCoordinatorHandler {
-    /// First version that knows of share partitions.
+    /// The first version that supports share partition keys.
     static let shareFrom: Int16 = 6
 
-    /// Which topic knows keys of a type; nil for types that there are not.
+    /// Returns the internal topic for a key type, or nil if `version` does not support that type.
     private static func home(ofType type: Int8, _ version: Int16) -> Identifier? {
         switch version == 0 ? 0 : type {
         case 0: InternalTopics.offsets

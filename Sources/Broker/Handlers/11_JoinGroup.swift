@@ -4,7 +4,14 @@ internal import Groups
 internal import Model
 internal import WireMessages
 
-/// JoinGroup, v0 to v9 (KIP-62, 345, 394, 559, 800, 814).
+/// The handler for JoinGroup (v0 to v9), which adds a member to a classic group or rejoins it during a rebalance.
+///
+/// - v1: adds the rebalance timeout (KIP-62).
+/// - v4: a new member receives MEMBER_ID_REQUIRED and must rejoin with the assigned ID (KIP-394).
+/// - v5: adds the group instance ID for static membership (KIP-345).
+/// - v7: returns the protocol type, and the protocol name can be null (KIP-559).
+/// - v8: adds the reason for joining (KIP-800).
+/// - v9: can instruct a static leader to skip the assignment (KIP-814).
 enum JoinGroupHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: JoinGroupRequest = try scope.request()
@@ -60,7 +67,7 @@ extension JoinRequest {
         instanceID = wire.groupInstanceID
         client = GroupClient(of: scope)
         session = .milliseconds(wire.sessionTimeoutMs)
-        // Before v1 a session was the time for everything.
+        // v0 has no rebalance timeout and uses the session timeout instead.
         rebalance =
             wire.rebalanceTimeoutMs < 0
             ? session : .milliseconds(wire.rebalanceTimeoutMs)

@@ -3,7 +3,9 @@ internal import Groups
 internal import Model
 internal import WireMessages
 
-/// Heartbeat, v0 to v4 (KIP-345).
+/// The handler for Heartbeat (v0 to v4), which keeps the session of a classic group member alive.
+///
+/// - v3: adds the group instance ID for static membership (KIP-345).
 enum HeartbeatHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: HeartbeatRequest = try scope.request()
@@ -22,8 +24,8 @@ enum HeartbeatHandler {
         }
     }
 
-    /// Members are alive to a coordinator that loads, as they are to Kafka's: clients do not expect to hear of it, and
-    /// aiokafka stops taking part in its group.
+    /// Maps COORDINATOR_LOAD_IN_PROGRESS to success, as Kafka does. Clients do not expect that error from a heartbeat,
+    /// and aiokafka stops participating in its group when it receives it.
     static func told(_ error: ErrorCode) -> ErrorCode {
         error == .coordinatorLoadInProgress ? .none : error
     }

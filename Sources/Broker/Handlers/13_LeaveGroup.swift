@@ -3,7 +3,10 @@ internal import Groups
 internal import Model
 internal import WireMessages
 
-/// LeaveGroup, v0 to v5 (KIP-345, 800): one member, or several that an operator removes.
+/// The handler for LeaveGroup (v0 to v5), which removes members from a group.
+///
+/// - v3: removes several members, by member ID or group instance ID (KIP-345).
+/// - v5: adds the reason for leaving (KIP-800).
 enum LeaveGroupHandler {
     private static let batchedFrom: Int16 = 3
 

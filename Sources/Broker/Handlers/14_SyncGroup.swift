@@ -3,12 +3,15 @@ internal import Groups
 internal import Model
 internal import WireMessages
 
-/// SyncGroup, v0 to v5 (KIP-345, 559).
+/// The handler for SyncGroup (v0 to v5), which distributes the leader's assignment to the members of a classic group.
+///
+/// - v3: adds the group instance ID for static membership (KIP-345).
+/// - v5: requires the protocol type and protocol name (KIP-559).
 enum SyncGroupHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: SyncGroupRequest = try scope.request()
         let exchange = scope.exchange
-        // From v5 on both are said, and an old broker's answer must not look like a new one's.
+        // From v5 the protocol type and protocol name are mandatory (KIP-559).
         if exchange.version >= 5, wire.protocolType == nil || wire.protocolName == nil {
             exchange.respond(response(.error(.inconsistentGroupProtocol)))
             return
@@ -31,8 +34,8 @@ enum SyncGroupHandler {
         }
     }
 
-    /// A coordinator that loads knows nothing of a rebalance before it, so members begin with their join again; as with
-    /// Kafka's, they do not hear why, which older clients do not expect.
+    /// Maps COORDINATOR_LOAD_IN_PROGRESS, which older clients do not expect, to REBALANCE_IN_PROGRESS, as Kafka does. A
+    /// loading coordinator has no state for an earlier rebalance, so the members must rejoin.
     static func told(_ error: ErrorCode) -> ErrorCode {
         error == .coordinatorLoadInProgress ? .rebalanceInProgress : error
     }

@@ -4,10 +4,14 @@ internal import InternalRecords
 internal import Model
 internal import WireMessages
 
-/// DescribeGroups, v0 to v6 (KIP-345, 430, 1043), for groups of the classic protocol; why they rebalanced, to
-/// those who ask by a tagged field of our own.
+/// The handler for DescribeGroups (v0 to v6), which describes classic groups. A client can request the rebalance
+/// history with a Martlet-specific tagged field.
+///
+/// - v3: can return authorized operations (KIP-430).
+/// - v4: returns group instance IDs (KIP-345).
+/// - v6: returns GROUP_ID_NOT_FOUND for an unknown group (KIP-1043).
 enum DescribeGroupsHandler {
-    /// From here on a group that does not exist is an error; before, it was one in the state Dead.
+    /// The first version in which an unknown group is an error. Earlier versions report it in the Dead state.
     private static let absenceFrom: Int16 = 6
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {

@@ -4,7 +4,10 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// ListGroups, v0 to v5 (KIP-518, 848): the groups that this broker coordinates.
+/// The handler for ListGroups (v0 to v5), which lists the groups that this broker coordinates.
+///
+/// - v4: filters by group state (KIP-518).
+/// - v5: filters by group type (KIP-848).
 enum ListGroupsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: ListGroupsRequest = try scope.request()
@@ -55,7 +58,7 @@ enum ListGroupsHandler {
     }
 }
 
-/// Gathers the groups of all loops. Lives on the loop that asks.
+/// A collector for the group listings of all shards. Used only on the event loop that received the request.
 private final class ListingGather {
     private var missing: Int
     private var groups: [GroupListing] = []

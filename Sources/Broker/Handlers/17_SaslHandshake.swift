@@ -4,7 +4,10 @@ internal import Security
 internal import Wire
 internal import WireMessages
 
-/// SaslHandshake, v0 and v1 (KIP-43, 152): a client names the mechanism by which it will log in.
+/// The handler for SaslHandshake (v0 and v1), with which a client selects its SASL mechanism (KIP-43).
+///
+/// - v0: the SASL tokens that follow have no Kafka header.
+/// - v1: the SASL tokens follow in SaslAuthenticate requests (KIP-152).
 enum SaslHandshakeHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: SaslHandshakeRequest = try scope.request()
@@ -18,7 +21,7 @@ enum SaslHandshakeHandler {
         response.errorCode = connection.beginLogin(
             request.mechanism, isFramed: exchange.version >= 1)
         if response.errorCode != .illegalSaslState { response.mechanisms = login.mechanismNames }
-        // Who is logged in already stays so.
+        // A failed handshake closes the connection only if the client is not already authenticated.
         guard response.errorCode != .none, login.identity == nil else {
             exchange.respond(response)
             return

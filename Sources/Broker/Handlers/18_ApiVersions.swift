@@ -6,12 +6,17 @@ internal import Security
 internal import Wire
 internal import WireMessages
 
-/// ApiVersions, v0 to v4 (KIP-35, 511, 584). A version that is not served is answered in v0 with what is
-/// (`protocol.md` §1), so that the client can ask again.
+/// The handler for ApiVersions (v0 to v4), which returns the supported version range of each API (KIP-35).
+///
+/// A request in an unsupported version receives a v0 response with UNSUPPORTED_VERSION and the supported range of
+/// ApiVersions, so that the client can retry.
+///
+/// - v3: adds the client's software name and version (KIP-511), and returns feature levels (KIP-584).
+/// - v4: includes features whose minimum level is 0.
 enum ApiVersionsHandler {
     static let versions: ClosedRange<Int16> = 0...4
-    /// Lowest Produce version shown; below v3 it is refused. Some librdkafka versions need to see 0
-    /// (KAFKA-18659).
+    /// The lowest advertised Produce version. The broker rejects versions below 3, but some librdkafka versions require
+    /// v0 to be advertised (KAFKA-18659).
     static let lowestProduceShown: Int16 = 0
 
     static func handle(_ scope: RequestScope, _ table: APITable) throws(DecodeError) {
@@ -87,7 +92,8 @@ enum ApiVersionsHandler {
         return response
     }
 
-    /// What a broker forwards the controller must speak too, which may be of another build.
+    /// Returns the versions of an API to advertise. For a forwarded API these are the versions that the controller also
+    /// supports, because it may run a different build.
     private static func versions(
         of entry: APIEntry, on listener: ListenerKind, _ shard: Shard
     ) -> ClosedRange<Int16>? {
@@ -100,7 +106,8 @@ enum ApiVersionsHandler {
         return offered.clamped(to: entry.versions)
     }
 
-    /// KIP-511: letters, digits, dashes and dots, with a letter or digit at both ends.
+    /// Validates the software name and version (KIP-511). Both may contain letters, digits, dashes and dots, and must
+    /// begin and end with a letter or digit.
     private static func isValid(_ request: ApiVersionsRequest) -> Bool {
         [request.clientSoftwareName, request.clientSoftwareVersion].allSatisfy { text in
             let isInner = { (byte: UInt8) in

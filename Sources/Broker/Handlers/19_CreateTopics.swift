@@ -3,7 +3,12 @@ internal import Controller
 internal import Model
 internal import WireMessages
 
-/// CreateTopics, v2 to v7 (KIP-4, 525), by the active controller, within quotas (KIP-599). No policies.
+/// The handler for CreateTopics (v2 to v7, KIP-4). It runs on the active controller. Create topic policies are not
+/// supported.
+///
+/// - v5: returns the partition count, replication factor and configs of each topic (KIP-525).
+/// - v6: returns THROTTLING_QUOTA_EXCEEDED if the client exceeds its mutation quota (KIP-599).
+/// - v7: returns topic IDs (KIP-516).
 enum CreateTopicsHandler {
     @Sendable static func handler(
         for scope: RequestScope

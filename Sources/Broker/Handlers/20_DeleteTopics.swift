@@ -2,8 +2,12 @@ internal import Controller
 internal import Model
 internal import WireMessages
 
-/// DeleteTopics, v1 to v6 (KIP-4, 516: by id from v6), by the active controller, which also asks whether the client
-/// may: it alone knows for certain what an id stands for.
+/// The handler for DeleteTopics (v1 to v6, KIP-4). It runs on the active controller, which also authorizes each topic
+/// because only it can reliably resolve topic IDs.
+///
+/// - v3: returns TOPIC_DELETION_DISABLED instead of INVALID_REQUEST if deletion is disabled.
+/// - v5: returns THROTTLING_QUOTA_EXCEEDED if the client exceeds its mutation quota (KIP-599).
+/// - v6: can identify topics by ID (KIP-516).
 enum DeleteTopicsHandler {
     @Sendable static func handler(
         for scope: RequestScope
@@ -15,7 +19,7 @@ enum DeleteTopicsHandler {
         }
     }
 
-    /// - Parameter access: what the client may do; nil where everybody may do everything.
+    /// - Parameter access: The client's authorization checks. Nil if no authorizer is configured.
     static func handle(
         _ request: DeleteTopicsRequest, version: Int16, _ driver: ControllerDriver,
         _ access: Access?, _ quota: MutationQuota? = nil,
@@ -60,7 +64,7 @@ enum DeleteTopicsHandler {
         return state
     }
 
-    /// Nil if a topic is meant both ways, or neither.
+    /// Returns nil unless the entry has exactly one of a topic name and a topic ID.
     private static func selector(_ state: DeleteTopicsRequest.DeleteTopicState) -> TopicSelector? {
         switch (state.name, state.topicID.isZero) {
         case (let name?, true): .name(name)
@@ -69,7 +73,7 @@ enum DeleteTopicsHandler {
         }
     }
 
-    /// Clients before v3 do not know that deletion can be switched off.
+    /// Maps TOPIC_DELETION_DISABLED to INVALID_REQUEST for versions before v3.
     private static func adapted(_ error: ControllerError, _ version: Int16) -> ControllerError {
         guard error.code == .topicDeletionDisabled, version < 3 else { return error }
         return ControllerError(.invalidRequest, error.message)

@@ -5,8 +5,8 @@ internal import Ports
 internal import Replication
 internal import WireMessages
 
-/// DeleteRecords, v0 to v2 (KIP-107): moves the start of logs up. Answered when every replica that is up has
-/// followed, or the time is over.
+/// The handler for DeleteRecords (v0 to v2), which advances the log start offset of partitions (KIP-107). It responds
+/// when all live replicas have advanced theirs or when the request times out.
 enum DeleteRecordsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DeleteRecordsRequest = try scope.request()

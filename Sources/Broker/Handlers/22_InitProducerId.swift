@@ -4,13 +4,17 @@ internal import Ports
 internal import Transactions
 internal import WireMessages
 
-/// InitProducerId, v0 to v5 (KIP-98, 360, 890): a new producer id, or that of a transactional id, whose former producer
-/// is fenced. Not supported: two-phase commit (v6, KIP-939).
+/// The handler for InitProducerId (v0 to v5), which allocates a producer ID (KIP-98). For a transactional ID it returns
+/// that ID's producer ID and fences the previous producer. Two-phase commit (v6, KIP-939) is not supported.
+///
+/// - v3: adds the current producer ID and epoch, so that a producer can recover from an error (KIP-360).
+/// - v4: returns PRODUCER_FENCED instead of INVALID_PRODUCER_EPOCH (KIP-588).
+/// - v5: allows the error TRANSACTION_ABORTABLE (KIP-890).
 enum InitProducerIdHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: InitProducerIdRequest = try scope.request()
         let exchange = scope.exchange
-        // Who it was is told whole or not at all.
+        // The request must contain both the producer ID and the epoch, or neither.
         guard (request.producerID < 0) == (request.producerEpoch < 0) else {
             exchange.respond(InitProducerIdResponse(.error(.invalidRequest), exchange.version))
             return
@@ -23,7 +27,7 @@ enum InitProducerIdHandler {
         }
         scope.shard.cluster?.run { cluster in
             cluster.producerIDs.take { error, id in
-                // A producer whose epoch is used up, or that asks to be recovered, begins with a new id.
+                // An idempotent producer always gets a new ID, also when it recovers or has exhausted its epoch.
                 let reply = error == .none ? TransactionReply.producer(id, epoch: 0) : .error(error)
                 exchange.respond(InitProducerIdResponse(reply, exchange.version))
             }

@@ -5,7 +5,10 @@ internal import Model
 internal import Replication
 internal import WireMessages
 
-/// OffsetForLeaderEpoch, v2 to v4 (KIP-101, 279, 320): where an epoch ends, to find where logs part.
+/// The handler for OffsetForLeaderEpoch (v2 to v4), which returns the end offset of a leader epoch. Followers and
+/// consumers use it to detect log divergence (KIP-101, KIP-279).
+///
+/// - v2: adds the current leader epoch for fencing (KIP-320).
 enum OffsetForLeaderEpochHandler {
     struct Question: Sendable {
         let index: Int32
@@ -57,7 +60,7 @@ enum OffsetForLeaderEpochHandler {
             answer.error = refusal.error
             return answer
         }
-        // The present epoch may have no record yet; it ends where the log ends.
+        // The current epoch may have no records yet. Its end offset is the log end offset.
         if question.epoch == partition.leader?.leaderEpoch {
             answer.epoch = question.epoch
             answer.end = partition.log.logEndOffset

@@ -5,8 +5,12 @@ internal import Ports
 internal import Transactions
 internal import WireMessages
 
-/// AddPartitionsToTxn, v0 to v5 (KIP-98, 890): producers enlist partitions in their transaction, all or none; from v4
-/// on the partitions' leaders do, for several transactions at once, or only ask whether it has been done.
+/// The handler for AddPartitionsToTxn (v0 to v5), which adds either all or none of the given partitions to a
+/// transaction (KIP-98).
+///
+/// - v2: returns PRODUCER_FENCED instead of INVALID_PRODUCER_EPOCH (KIP-588).
+/// - v4: is sent by partition leaders instead of producers. It batches several transactions, and can verify that the
+///   partitions were added without adding them (KIP-890).
 enum AddPartitionsToTxnHandler {
     private typealias Wire = AddPartitionsToTxnRequest
     private typealias Topic = AddPartitionsToTxnResponse.AddPartitionsToTxnTopicResult
@@ -48,7 +52,7 @@ enum AddPartitionsToTxnHandler {
             topic.partitions.map { TopicPartition(topic.name, $0) }
         }
         let refusals = places.map { place -> ErrorCode in
-            // Offsets get there by AddOffsetsToTxn, which is the brokers' business.
+            // Producers may not add internal topics directly. They add `__consumer_offsets` with AddOffsetsToTxn.
             if version < 4, InternalTopics.contains(place.topic) {
                 return .topicAuthorizationFailed
             }
@@ -86,7 +90,7 @@ enum AddPartitionsToTxnHandler {
 }
 
 extension AddPartitionsToTxnRequest {
-    /// The one transaction of the versions that producers send.
+    /// The single transaction of a v0 to v3 request, in the format of v4.
     fileprivate var only: AddPartitionsToTxnTransaction {
         var transaction = AddPartitionsToTxnTransaction()
         transaction.transactionalID = v3AndBelowTransactionalID

@@ -5,8 +5,10 @@ internal import Model
 internal import Transactions
 internal import WireMessages
 
-/// AddOffsetsToTxn, v0 to v4 (KIP-98, 447): a producer will commit offsets of a group with its transaction, so the
-/// group's partition of `__consumer_offsets` takes part.
+/// The handler for AddOffsetsToTxn (v0 to v4), which adds a group's partition of `__consumer_offsets` to a transaction
+/// so that the producer can commit offsets in it (KIP-98, KIP-447).
+///
+/// - v2: returns PRODUCER_FENCED instead of INVALID_PRODUCER_EPOCH (KIP-588).
 enum AddOffsetsToTxnHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: AddOffsetsToTxnRequest = try scope.request()

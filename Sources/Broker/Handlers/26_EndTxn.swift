@@ -3,8 +3,11 @@ internal import Model
 internal import Transactions
 internal import WireMessages
 
-/// EndTxn, v0 to v5 (KIP-98, 890): a transaction is committed or aborted. Answered when that is decided for good; the
-/// markers follow. From v5 on the producer takes a new epoch with it.
+/// The handler for EndTxn (v0 to v5), which commits or aborts a transaction (KIP-98). It responds once the decision is
+/// durable. The coordinator writes the transaction markers afterwards.
+///
+/// - v2: returns PRODUCER_FENCED instead of INVALID_PRODUCER_EPOCH (KIP-588).
+/// - v5: bumps the producer epoch and returns the new producer ID and epoch (KIP-890).
 enum EndTxnHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: EndTxnRequest = try scope.request()

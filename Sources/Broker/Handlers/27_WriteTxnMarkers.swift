@@ -6,8 +6,10 @@ internal import Ports
 internal import Records
 internal import WireMessages
 
-/// WriteTxnMarkers, v1 and v2 (KIP-98, 1228): the coordinator of transactions has one ended in the partitions that
-/// are led here. Answered for each partition when the marker is committed.
+/// The handler for WriteTxnMarkers (v1 and v2), with which a transaction coordinator writes commit or abort markers to
+/// the partitions that this broker leads (KIP-98). A partition succeeds once its marker is below the high watermark.
+///
+/// - v2: adds the transaction version of each marker (KIP-1228).
 enum WriteTxnMarkersHandler {
     static let versions: ClosedRange<Int16> = 1...2
 
@@ -18,7 +20,7 @@ enum WriteTxnMarkersHandler {
         write(request, by: scope.shard) { exchange.respond($0) }
     }
 
-    /// Writes the markers in the partitions that are led here.
+    /// Appends the markers to the partitions that this broker leads, with acks=all.
     static func write(
         _ request: WriteTxnMarkersRequest, by shard: Shard,
         _ finish: @escaping (WriteTxnMarkersResponse) -> Void

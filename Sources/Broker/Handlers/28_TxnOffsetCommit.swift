@@ -5,13 +5,18 @@ internal import Model
 internal import Transactions
 internal import WireMessages
 
-/// TxnOffsetCommit, v0 to v5 (KIP-98, 320, 447, 890): offsets that count when the producer's transaction is committed.
-/// From v5 on the group's coordinator enlists its partition in the transaction, before it makes sure that it is.
+/// The handler for TxnOffsetCommit (v0 to v5), which stores offsets that take effect when the producer's transaction
+/// commits (KIP-98).
+///
+/// - v2: adds the leader epoch (KIP-320) and can return COORDINATOR_LOAD_IN_PROGRESS.
+/// - v3: adds the member ID, group instance ID and generation for fencing (KIP-447).
+/// - v4: can return TRANSACTION_ABORTABLE (KIP-890).
+/// - v5: adds the group's offsets partition to the transaction implicitly (KIP-890).
 enum TxnOffsetCommitHandler {
     private static let enlistingVersion: Int16 = 5
-    /// First version whose producers know TRANSACTION_ABORTABLE.
+    /// The first version that supports TRANSACTION_ABORTABLE.
     private static let abortableVersion: Int16 = 4
-    /// First version whose producers send again what is told COORDINATOR_LOAD_IN_PROGRESS (KAFKA-9656).
+    /// The first version whose producers retry after COORDINATOR_LOAD_IN_PROGRESS (KAFKA-9656).
     private static let loadingVersion: Int16 = 2
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
@@ -42,7 +47,7 @@ enum TxnOffsetCommitHandler {
 
     static func told(_ error: ErrorCode, to version: Int16) -> ErrorCode {
         switch error {
-        // Sent again, without a look for another coordinator.
+        // After COORDINATOR_LOAD_IN_PROGRESS the producer retries without looking up the coordinator again.
         case .notEnoughReplicas, .coordinatorLoadInProgress:
             version < loadingVersion ? .coordinatorNotAvailable : .coordinatorLoadInProgress
         case .producerFenced: .invalidProducerEpoch

@@ -3,7 +3,9 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// DescribeAcls, v1 to v3 (KIP-140, 290): the access rules that a filter means, by resource.
+/// The handler for DescribeAcls (v1 to v3), which returns the ACLs that match a filter, grouped by resource (KIP-140).
+///
+/// - v1: adds the resource pattern type (KIP-290).
 enum DescribeAclsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeAclsRequest = try scope.request()
@@ -47,7 +49,7 @@ extension AccessFilter {
     static let noAuthorizer = "No Authorizer is configured."
     static let unknownNumber = "The filter names something that is not known."
 
-    /// Nil if a number is not known.
+    /// Returns nil if the resource type, pattern type, operation or permission code is unknown.
     private init?(
         kind: Int8, name: Identifier?, pattern: Int8, principal: Identifier?, host: Identifier?,
         operation: Int8, permission: Int8

@@ -2,7 +2,9 @@ internal import Controller
 internal import Model
 internal import WireMessages
 
-/// CreateAcls, v1 to v3 (KIP-140, 290), by the active controller.
+/// The handler for CreateAcls (v1 to v3, KIP-140). It runs on the active controller.
+///
+/// - v1: adds the resource pattern type (KIP-290).
 enum CreateAclsHandler {
     static func handle(
         _ request: CreateAclsRequest, version: Int16, _ driver: ControllerDriver,
@@ -37,7 +39,7 @@ enum CreateAclsHandler {
 }
 
 extension AccessRule {
-    /// Nil if a number is not known.
+    /// Returns nil if the resource type, pattern type, operation or permission code is unknown.
     fileprivate init?(_ wire: CreateAclsRequest.AclCreation) {
         self.init(
             kind: wire.resourceType, name: wire.resourceName, pattern: wire.resourcePatternType,

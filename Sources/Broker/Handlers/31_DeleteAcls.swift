@@ -2,7 +2,10 @@ internal import Controller
 internal import Model
 internal import WireMessages
 
-/// DeleteAcls, v1 to v3 (KIP-140, 290), by the active controller.
+/// The handler for DeleteAcls (v1 to v3), which deletes the ACLs that match a filter (KIP-140). It runs on the active
+/// controller.
+///
+/// - v1: adds the resource pattern type (KIP-290).
 enum DeleteAclsHandler {
     private typealias Result = DeleteAclsResponse.DeleteAclsFilterResult
 

@@ -7,19 +7,24 @@ internal import Ports
 internal import Telemetry
 internal import WireMessages
 
-/// DescribeConfigs, v1 to v4 (KIP-133, 226, 569), of topics, brokers, their loggers (KIP-412), groups and
-/// client metrics. Internal settings are shown where somebody has set them. A controller answers from
-/// what it knows, so that it can be asked while no broker is up (KIP-919).
+/// The handler for DescribeConfigs (v1 to v4, KIP-133), which returns the configs of topics, brokers, broker loggers
+/// (KIP-412), groups and client metrics subscriptions.
+///
+/// Internal configs appear only if they are set explicitly. A controller responds from its own metadata image, so the
+/// API works while no broker is running (KIP-919).
+///
+/// - v1: adds config sources and synonyms (KIP-226).
+/// - v3: adds config types and documentation (KIP-569).
 enum DescribeConfigsHandler {
-    /// What an answer is made of.
+    /// The node state from which a response is built.
     struct View {
         let nodeID: BrokerID
         let image: MetadataImage
-        /// The node's own, with what was set at run time.
+        /// The node's configuration, including dynamic configs.
         let settings: BrokerSettings
         let logging: Logging
 
-        /// Whether a resource of that name is this node.
+        /// Whether the broker resource `name` is this node.
         func isOwn(_ name: Identifier) -> Bool { name == "\(nodeID.rawValue)" }
 
         /// The dynamic configs of a resource. A group or subscription can have them without existing.
@@ -119,18 +124,18 @@ enum DescribeConfigsHandler {
 }
 
 extension DescribeConfigsHandler.View {
-    /// As a broker's loop has it.
+    /// Creates the view of a broker's shard.
     init(_ shard: Shard) {
         self.init(
             nodeID: shard.nodeID, image: shard.image, settings: shard.brokerSettings,
             logging: shard.node.logging)
     }
 
-    /// As a controller has it.
+    /// Creates the view of a controller from its metadata image.
     init(_ node: Node, _ image: MetadataImage) {
         let id = node.configuration.nodeID
         var settings = node.configuration.settings
-        // What is wrong in the metadata was told when it came.
+        // Ignore invalid dynamic configs here. They were reported when the node applied the metadata.
         _ = settings.replaceDynamic(
             clusterDefault: image.dictionary(of: ConfigResource(.broker, "")),
             own: image.dictionary(of: ConfigResource(.broker, Identifier(node: id))))

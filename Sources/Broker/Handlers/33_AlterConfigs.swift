@@ -3,8 +3,9 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// AlterConfigs, v0 to v2 (KIP-133, superseded by KIP-339), by the active controller: what a request does not
-/// name goes back to its default.
+/// The handler for AlterConfigs (v0 to v2), which replaces all dynamic configs of a resource (KIP-133). Configs that
+/// the request omits revert to their defaults. It runs on the active controller. IncrementalAlterConfigs supersedes
+/// this API (KIP-339).
 enum AlterConfigsHandler {
     static func handle(
         _ request: AlterConfigsRequest, version: Int16, _ driver: ControllerDriver,

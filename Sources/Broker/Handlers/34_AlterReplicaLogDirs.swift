@@ -5,8 +5,8 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// AlterReplicaLogDirs, v1 to v2 (KIP-113): moves replicas of this broker into others of its log directories. Answered
-/// when the moves have begun; DescribeLogDirs shows how far they are.
+/// The handler for AlterReplicaLogDirs (v1 and v2), which moves replicas between the log directories of this broker
+/// (KIP-113). It responds when the moves have started. DescribeLogDirs reports their progress.
 ///
 /// For a replica that this broker does not host yet the request returns an error, and the broker records the directory
 /// in which to create it.
@@ -70,13 +70,13 @@ enum AlterReplicaLogDirsHandler {
 }
 
 extension Shard {
-    /// Begins to move a replica of this loop.
+    /// Starts moving a replica that this shard owns to the log directory `target`.
     fileprivate func move(_ key: PartitionKey, to target: LogDirectoryHandle?) -> ErrorCode {
         guard let target else { return .logDirNotFound }
         guard !target.isOffline else { return .kafkaStorageError }
         guard let partition = partitions[key] else { return .replicaNotAvailable }
         guard !partition.isOffline else { return .kafkaStorageError }
-        // Where it is it may stay.
+        // A full directory is a valid target only if the replica is already in it.
         guard !target.isFull || target === partition.directory else { return .kafkaStorageError }
         partition.move(to: target)
         return .none

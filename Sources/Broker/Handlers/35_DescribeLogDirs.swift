@@ -4,8 +4,11 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// DescribeLogDirs, v1 to v5 (KIP-113, 827, 1066): the log directories of this broker, what lies in them, and how much
-/// room they have. No directory is ever cordoned.
+/// The handler for DescribeLogDirs (v1 to v5), which returns this broker's log directories and their replicas
+/// (KIP-113).
+///
+/// - v4: returns the total and usable bytes of each directory (KIP-827).
+/// - v5: returns whether a directory is cordoned (KIP-1066). This handler always reports false.
 enum DescribeLogDirsHandler {
     typealias Directory = DescribeLogDirsResponse.DescribeLogDirsResult
 
@@ -74,14 +77,14 @@ enum DescribeLogDirsHandler {
     }
 }
 
-/// One replica in one log directory.
+/// The size and lag of one replica in one log directory.
 struct ReplicaSize: Sendable {
     let name: TopicPartition
-    /// The log directory's.
+    /// The path of the log directory.
     let path: String
     let size: Int64
-    /// Of a replica, how far the log's end is behind the high watermark; of one that moves here, how far behind the
-    /// replica.
+    /// For a current replica, the number of offsets by which its log end offset trails the high watermark. For a future
+    /// replica, the number by which it trails the current replica.
     let lag: Int64
     var isFuture = false
 
@@ -89,7 +92,7 @@ struct ReplicaSize: Sendable {
 }
 
 extension Shard {
-    /// The replicas of this loop, or those of them that are `wanted`.
+    /// Returns the sizes of this shard's online replicas, limited to `wanted` unless that is nil.
     func replicaSizes(of wanted: Set<TopicPartition>?) -> [ReplicaSize] {
         var sizes: [ReplicaSize] = []
         for partition in partitions.values where !partition.isOffline {

@@ -4,7 +4,9 @@ internal import Security
 internal import Wire
 internal import WireMessages
 
-/// SaslAuthenticate, v0 to v2 (KIP-152, 368): a client proves who it is, a token at a time.
+/// The handler for SaslAuthenticate (v0 to v2), which processes one token of a SASL exchange (KIP-152).
+///
+/// - v1: returns the session lifetime for re-authentication (KIP-368).
 enum SaslAuthenticateHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: SaslAuthenticateRequest = try scope.request()

@@ -2,7 +2,10 @@ internal import Controller
 internal import Model
 internal import WireMessages
 
-/// CreatePartitions, v0 to v3 (KIP-195), by the active controller, within quotas (KIP-599).
+/// The handler for CreatePartitions (v0 to v3), which adds partitions to topics (KIP-195). It runs on the active
+/// controller.
+///
+/// - v3: returns THROTTLING_QUOTA_EXCEEDED if the client exceeds its mutation quota (KIP-599).
 enum CreatePartitionsHandler {
     @Sendable static func handler(
         for scope: RequestScope

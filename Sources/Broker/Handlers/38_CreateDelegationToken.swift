@@ -6,13 +6,15 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// CreateDelegationToken, v1 to v3 (KIP-48; for another user from v3, KIP-373), by the active controller.
+/// The handler for CreateDelegationToken (v1 to v3, KIP-48). It runs on the active controller.
+///
+/// - v3: can create a token for another user (KIP-373).
 enum CreateDelegationTokenHandler {
     typealias Request = CreateDelegationTokenRequest
     typealias Response = CreateDelegationTokenResponse
 
-    /// What is wrong before the controller is asked. A broker leaves rights to the controller, as with all it
-    /// forwards.
+    /// Validates the request and returns an error response, or nil if it is valid. As with all forwarded requests, a
+    /// broker leaves the ACL checks to the controller.
     @Sendable static func refusal(of request: Request, _ scope: RequestScope) -> Response? {
         let asked = Asked(request, scope.exchange)
         guard scope.exchange.mayHandleTokens else {
@@ -56,7 +58,7 @@ enum CreateDelegationTokenHandler {
         }
     }
 
-    /// Who wants a token for whom, which every answer repeats.
+    /// The owner and the requester of a token, which every response includes.
     private struct Asked {
         let owner: Principal
         let requester: Principal
@@ -98,7 +100,7 @@ enum CreateDelegationTokenHandler {
 }
 
 extension Exchange {
-    /// Whether who asks may have to do with delegation tokens: nobody who has not said who he is, and nobody who
-    /// has by a token, or tokens would live for ever (KIP-48).
+    /// Whether the client may use the delegation token APIs (KIP-48). Anonymous clients may not. Neither may clients
+    /// that authenticated with a token, because they could extend their access indefinitely.
     var mayHandleTokens: Bool { principal != AccessRule.anonymous && !isByToken }
 }

@@ -3,7 +3,8 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// RenewDelegationToken, v1 and v2 (KIP-48), by the active controller: for the token's owner and whom he has named.
+/// The handler for RenewDelegationToken (v1 and v2), with which a token's owner or renewers extend its expiry time
+/// (KIP-48). It runs on the active controller.
 enum RenewDelegationTokenHandler {
     typealias Request = RenewDelegationTokenRequest
     typealias Response = RenewDelegationTokenResponse

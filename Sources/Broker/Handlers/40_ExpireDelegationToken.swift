@@ -5,7 +5,8 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// ExpireDelegationToken, v1 and v2 (KIP-48), by the active controller: for the token's owner and whom he has named.
+/// The handler for ExpireDelegationToken (v1 and v2), with which a token's owner or renewers expire it (KIP-48). It
+/// runs on the active controller.
 enum ExpireDelegationTokenHandler {
     typealias Request = ExpireDelegationTokenRequest
     typealias Response = ExpireDelegationTokenResponse
@@ -31,7 +32,7 @@ enum ExpireDelegationTokenHandler {
 }
 
 extension TokenKeys {
-    /// The id of the token whose signature a client has shown; nil if no token has it.
+    /// Returns the ID of the token with the HMAC from a request, or nil if there is no such token.
     func shown(
         _ signature: SharedBytes, to controller: Controller
     ) throws(ControllerError) -> Identifier? {

@@ -5,8 +5,11 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// DescribeDelegationToken, v1 to v3 (KIP-48, KIP-373): the tokens that are the client's business, and those that
-/// access rules show him. Signatures are among what is told: who sees a token has it.
+/// The handler for DescribeDelegationToken (v1 to v3, KIP-48). It returns the tokens that the client owns, requested or
+/// may renew, and those that ACLs let it describe. The response includes the HMACs, so a client can authenticate with
+/// any token that it can describe.
+///
+/// - v3: returns the requester of each token (KIP-373).
 enum DescribeDelegationTokenHandler {
     typealias Request = DescribeDelegationTokenRequest
     typealias Response = DescribeDelegationTokenResponse
@@ -50,7 +53,7 @@ enum DescribeDelegationTokenHandler {
 }
 
 extension Access {
-    /// Whether access rules show the client a token that is not his business.
+    /// Whether ACLs allow the client to describe another user's token.
     fileprivate func shows(_ token: DelegationTokenRecord) -> Bool {
         isAllowed(.describe, .delegationToken, token.tokenID)
             || isAllowed(.describeTokens, .user, token.owner)

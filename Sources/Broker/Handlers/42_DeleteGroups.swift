@@ -3,7 +3,7 @@ internal import Groups
 internal import Model
 internal import WireMessages
 
-/// DeleteGroups, v0 to v2 (KIP-229).
+/// The handler for DeleteGroups (v0 to v2), which deletes groups and their committed offsets (KIP-229).
 enum DeleteGroupsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: DeleteGroupsRequest = try scope.request()

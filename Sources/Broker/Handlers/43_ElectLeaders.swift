@@ -2,7 +2,11 @@ internal import Controller
 internal import Model
 internal import WireMessages
 
-/// ElectLeaders, v0 to v2 (KIP-183 preferred, KIP-460 unclean), by the active controller.
+/// The handler for ElectLeaders (v0 to v2), which triggers partition leader elections. It runs on the active
+/// controller.
+///
+/// - v0: elects preferred leaders only (KIP-183).
+/// - v1: adds unclean elections and a top-level error code (KIP-460).
 enum ElectLeadersHandler {
     private static let preferred: Int8 = 0
     private static let unclean: Int8 = 1

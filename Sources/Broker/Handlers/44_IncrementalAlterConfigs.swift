@@ -3,8 +3,9 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// IncrementalAlterConfigs, v0 to v1 (KIP-339), by the active controller: topics, brokers, groups, client
-/// metrics. Levels of a broker's loggers are the broker's own and never come here: see `LoggerLevels`.
+/// The handler for IncrementalAlterConfigs (v0 and v1), which changes individual configs of topics, brokers, groups and
+/// client metrics subscriptions (KIP-339). It runs on the active controller. Each node handles changes to its own log
+/// levels in `LoggerLevels`.
 enum IncrementalAlterConfigsHandler {
     static func handle(
         _ request: IncrementalAlterConfigsRequest, version: Int16, _ driver: ControllerDriver,
@@ -32,7 +33,7 @@ enum IncrementalAlterConfigsHandler {
         }
     }
 
-    /// Nil if an operation is unknown.
+    /// Converts the changes to one resource. Returns nil if an operation code is unknown.
     private static func alteration(
         _ resource: IncrementalAlterConfigsRequest.AlterConfigsResource
     ) -> ConfigAlteration? {

@@ -2,7 +2,10 @@ internal import Controller
 internal import Model
 internal import WireMessages
 
-/// AlterPartitionReassignments, v0 to v1 (KIP-455, 860), by the active controller. Throttles are not served.
+/// The handler for AlterPartitionReassignments (v0 and v1), which starts or cancels reassignments (KIP-455). It runs on
+/// the active controller.
+///
+/// - v1: the request can forbid changes to the replication factor (KIP-860).
 enum AlterPartitionReassignmentsHandler {
     static func handle(
         _ request: AlterPartitionReassignmentsRequest, version: Int16, _ driver: ControllerDriver,
@@ -31,7 +34,7 @@ enum AlterPartitionReassignmentsHandler {
         }
     }
 
-    /// In the shape of the request.
+    /// Groups the results by topic, in the order of the request.
     private static func shown(
         _ results: [ReassignmentResult], in request: AlterPartitionReassignmentsRequest
     ) -> [AlterPartitionReassignmentsResponse.ReassignableTopicResponse] {

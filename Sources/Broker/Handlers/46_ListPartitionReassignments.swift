@@ -3,7 +3,8 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// ListPartitionReassignments, v0 (KIP-455), by the active controller.
+/// The handler for ListPartitionReassignments (v0), which lists the reassignments in progress (KIP-455). It runs on the
+/// active controller.
 enum ListPartitionReassignmentsHandler {
     static func handle(
         _ request: ListPartitionReassignmentsRequest, version: Int16, _ driver: ControllerDriver,

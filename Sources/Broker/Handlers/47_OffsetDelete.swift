@@ -4,7 +4,8 @@ internal import Groups
 internal import Model
 internal import WireMessages
 
-/// OffsetDelete, v0 (KIP-496): committed offsets of topics that a group does not subscribe to.
+/// The handler for OffsetDelete (v0), which deletes a group's committed offsets for topics to which the group is not
+/// subscribed (KIP-496).
 enum OffsetDeleteHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: OffsetDeleteRequest = try scope.request()

@@ -3,7 +3,8 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// DescribeClientQuotas, v0 to v1 (KIP-546): limits of the entities that match, in their order.
+/// The handler for DescribeClientQuotas (v0 and v1), which returns the quotas of the entities that match a filter,
+/// sorted by entity (KIP-546).
 enum DescribeClientQuotasHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeClientQuotasRequest = try scope.request()
@@ -24,10 +25,10 @@ enum DescribeClientQuotasHandler {
     }
 }
 
-/// Which entities a client wants to see.
+/// The entity filter of a DescribeClientQuotas request.
 private struct QuotaFilter {
     enum Match {
-        /// Of this name; nil for the default.
+        /// Matches the entity with this name, or the default entity if the name is nil.
         case exactly(Identifier?)
         case any
     }

@@ -3,7 +3,8 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// AlterClientQuotas, v0 to v1 (KIP-546), by the active controller.
+/// The handler for AlterClientQuotas (v0 and v1), which sets or removes client quotas (KIP-546). It runs on the active
+/// controller.
 enum AlterClientQuotasHandler {
     static func handle(
         _ request: AlterClientQuotasRequest, version: Int16, _ driver: ControllerDriver,

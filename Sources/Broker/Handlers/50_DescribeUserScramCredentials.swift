@@ -4,7 +4,8 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// DescribeUserScramCredentials, v0 (KIP-554): which credentials users have, without what they are made of.
+/// The handler for DescribeUserScramCredentials (v0), which returns the mechanism and iteration count of each user's
+/// credentials, but no salts or keys (KIP-554).
 enum DescribeUserScramCredentialsHandler {
     typealias Request = DescribeUserScramCredentialsRequest
     typealias Response = DescribeUserScramCredentialsResponse

@@ -6,20 +6,20 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// AlterUserScramCredentials, v0 (KIP-554), by the active controller. Passwords come salted, and are not kept: only
-/// the keys that are made of them.
+/// The handler for AlterUserScramCredentials (v0), which sets or deletes SCRAM credentials (KIP-554). It runs on the
+/// active controller, which stores the keys derived from a salted password and never the salted password itself.
 enum AlterUserScramCredentialsHandler {
     typealias Request = AlterUserScramCredentialsRequest
     typealias Response = AlterUserScramCredentialsResponse
 
-    /// Changes in one request.
+    /// The maximum number of credential changes in one request.
     static let alterationsMax = 1_000
 
     static func handle(
         _ request: Request, version: Int16, _ driver: ControllerDriver,
         answer: @escaping (Response) -> Void
     ) {
-        // Each takes two digests on this loop, which has others to serve.
+        // Limit the changes, because each one computes two digests on the metadata loop and delays other requests.
         guard request.deletions.count + request.upsertions.count <= alterationsMax else {
             answer(
                 refused(
@@ -61,7 +61,7 @@ enum AlterUserScramCredentialsHandler {
             record.mechanism = credential.mechanism
             record.iterations = credential.iterations
             record.salt = credential.salt.detached()
-            // The controller refuses a mechanism that has no keys.
+            // An unknown mechanism gets no keys here. The controller rejects it.
             if let mechanism = ScramMechanism(rawValue: credential.mechanism) {
                 let keys = try mechanism.keys(ofSaltedPassword: credential.saltedPassword)
                 record.storedKey = keys.storedKey
@@ -72,7 +72,7 @@ enum AlterUserScramCredentialsHandler {
         return alterations
     }
 
-    /// The same answer for every user.
+    /// Returns a response with the same error for every user in the request.
     static func refused(
         _ request: Request, _ error: ErrorCode, _ message: String?
     ) -> Response {

@@ -3,7 +3,10 @@ internal import Model
 internal import Raft
 internal import WireMessages
 
-/// Vote, v0 to v2 (KIP-595, 853, 996).
+/// The handler for Vote (v0 to v2), with which a KRaft candidate requests this node's vote (KIP-595).
+///
+/// - v1: adds the voter ID and the directory IDs (KIP-853).
+/// - v2: adds pre-vote (KIP-996).
 enum VoteHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: VoteRequest = try scope.request()

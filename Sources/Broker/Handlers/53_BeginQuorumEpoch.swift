@@ -3,7 +3,9 @@ internal import Model
 internal import Raft
 internal import WireMessages
 
-/// BeginQuorumEpoch, v0 and v1 (KIP-595, 853).
+/// The handler for BeginQuorumEpoch (v0 and v1), with which a new KRaft leader announces its epoch (KIP-595).
+///
+/// - v1: adds the voter's ID and directory ID, and the leader's endpoints (KIP-853).
 enum BeginQuorumEpochHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: BeginQuorumEpochRequest = try scope.request()

@@ -3,7 +3,9 @@ internal import Model
 internal import Raft
 internal import WireMessages
 
-/// EndQuorumEpoch, v0 and v1 (KIP-595, 853).
+/// The handler for EndQuorumEpoch (v0 and v1), with which a KRaft leader resigns (KIP-595).
+///
+/// - v1: adds the directory IDs of the preferred successors, and the leader's endpoints (KIP-853).
 enum EndQuorumEpochHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: EndQuorumEpochRequest = try scope.request()

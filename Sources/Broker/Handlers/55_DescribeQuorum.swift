@@ -4,7 +4,11 @@ internal import Ports
 internal import Raft
 internal import WireMessages
 
-/// DescribeQuorum, v0 to v2 (KIP-595, 836, 853). Brokers forward it to the active controller.
+/// The handler for DescribeQuorum (v0 to v2), which returns the state of the metadata quorum (KIP-595). Brokers forward
+/// the request to the active controller.
+///
+/// - v1: returns the last fetch time and last caught-up time of each replica (KIP-836).
+/// - v2: returns directory IDs and the endpoints of the voters (KIP-853).
 enum DescribeQuorumHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeQuorumRequest = try scope.request()
@@ -50,7 +54,7 @@ enum DescribeQuorumHandler {
         return response
     }
 
-    /// The leader's description as `version` can say it: directories and nodes came with v2.
+    /// Builds the response from the leader's view of the quorum. Directory IDs and nodes require v2.
     static func response(
         _ quorum: QuorumDescription, version: Int16
     ) -> DescribeQuorumResponse {
@@ -97,7 +101,7 @@ enum DescribeQuorumHandler {
 }
 
 extension RequestScope {
-    /// Hands a client's admin request to the active controller as it is (KIP-590).
+    /// Forwards the client's admin request unchanged to the active controller (KIP-590).
     func forward() {
         let exchange = exchange
         guard let cluster = shard.cluster else {

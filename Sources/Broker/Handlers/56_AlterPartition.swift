@@ -3,8 +3,10 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// AlterPartition, v2 (plain ISR) and v3 (with broker epochs, KIP-903), from partition leaders to the active
+/// The handler for AlterPartition (v2 and v3), with which a partition leader changes the ISR. It runs on the active
 /// controller.
+///
+/// - v3: adds the broker epoch of each ISR member (KIP-903).
 enum AlterPartitionHandler {
     static func handle(
         _ request: AlterPartitionRequest, version: Int16, _ driver: ControllerDriver,
@@ -45,7 +47,7 @@ enum AlterPartitionHandler {
             recoveryState: partition.leaderRecoveryState)
     }
 
-    /// Results stand in the order of the request, so those of one topic stand together.
+    /// Groups the results by topic. They are in request order, so the results of one topic are adjacent.
     private static func topics(
         _ results: [PartitionAlterationResult]
     ) -> [AlterPartitionResponse.TopicData] {

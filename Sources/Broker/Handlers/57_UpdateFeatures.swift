@@ -2,8 +2,12 @@ internal import Controller
 internal import Model
 internal import WireMessages
 
-/// UpdateFeatures, v0 to v2 (KIP-584, 778, 1022), by the active controller: all updates or none. A higher level
-/// of `kraft.version` (KIP-853) is written by the quorum, after the others are committed.
+/// The handler for UpdateFeatures (v0 to v2), which changes finalized feature levels (KIP-584). It runs on the active
+/// controller and applies either all updates or none. The Raft layer writes an upgrade of `kraft.version` (KIP-853)
+/// after the other updates have committed.
+///
+/// - v1: adds the upgrade type and validate-only mode (KIP-778).
+/// - v2: omits the per-feature results (KIP-1022).
 enum UpdateFeaturesHandler {
     static let refusalPrefix =
         "The update failed for all features since the following feature had an error: "

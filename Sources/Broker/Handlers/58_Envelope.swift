@@ -3,7 +3,8 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// Envelope, v0 (KIP-590): a client's admin request that its broker passes on. It has the rights of that client.
+/// The handler for Envelope (v0), which unwraps an admin request that a broker has forwarded (KIP-590). The inner
+/// request is authorized as the original client.
 enum EnvelopeHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: EnvelopeRequest = try scope.request()
@@ -33,7 +34,8 @@ enum EnvelopeHandler {
                     answer(outer, .unknownServerError)
                     return
                 }
-                // A controller that is not active says so outside, so that the broker asks another.
+                // An inactive controller sets NOT_CONTROLLER on the Envelope instead (see `redirected`), so the broker
+                // retries.
                 var response = EnvelopeResponse()
                 response.responseData = data
                 outer.respond(response)

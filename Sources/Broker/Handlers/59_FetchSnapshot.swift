@@ -3,7 +3,9 @@ internal import Model
 internal import Raft
 internal import WireMessages
 
-/// FetchSnapshot, v0 and v1 (KIP-630, 853).
+/// The handler for FetchSnapshot (v0 and v1), which returns a chunk of a metadata snapshot (KIP-630).
+///
+/// - v1: adds the replica's directory ID (KIP-853).
 enum FetchSnapshotHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: FetchSnapshotRequest = try scope.request()

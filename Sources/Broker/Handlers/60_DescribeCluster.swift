@@ -3,7 +3,10 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// DescribeCluster, v0 to v2 (KIP-700, 919, 1073): brokers, or on a controller's listener the controllers.
+/// The handler for DescribeCluster (v0 to v2), which returns the cluster ID and the brokers (KIP-700).
+///
+/// - v1: adds the endpoint type, so that a controller listener can return the controllers (KIP-919).
+/// - v2: can include fenced brokers (KIP-1073).
 enum DescribeClusterHandler {
     private static let brokersType: Int8 = 1
     private static let controllersType: Int8 = 2

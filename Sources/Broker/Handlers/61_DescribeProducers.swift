@@ -5,8 +5,8 @@ internal import Model
 internal import ProducerState
 internal import WireMessages
 
-/// DescribeProducers, v0 (KIP-664): what a replica remembers of the producers of its partitions. Any replica
-/// answers, not the leader alone.
+/// The handler for DescribeProducers (v0), which returns the producer state of partitions (KIP-664). Followers serve
+/// this request as well as leaders.
 enum DescribeProducersHandler {
     struct Answer: Sendable {
         let index: Int32

@@ -3,8 +3,12 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// BrokerRegistration, v0 to v4 (KIP-631, 858, 966), from a starting broker to the active controller.
-/// Brokers that migrate from ZooKeeper are refused.
+/// The handler for BrokerRegistration (v0 to v4), with which a starting broker registers with the active controller
+/// (KIP-631).
+///
+/// - v1: adds the ZooKeeper migration flag. The handler rejects brokers that set it.
+/// - v2: adds the broker's log directories (KIP-858).
+/// - v3: adds the previous broker epoch, to detect an unclean shutdown (KIP-966).
 enum BrokerRegistrationHandler {
     static func handle(
         _ request: BrokerRegistrationRequest, version: Int16, _ driver: ControllerDriver,

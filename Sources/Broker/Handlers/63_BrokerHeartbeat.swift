@@ -2,7 +2,11 @@ internal import Controller
 internal import Model
 internal import WireMessages
 
-/// BrokerHeartbeat, v0 to v2 (KIP-631, 858, 1066), from a broker to the active controller.
+/// The handler for BrokerHeartbeat (v0 to v2), with which a broker renews its session with the active controller
+/// (KIP-631).
+///
+/// - v1: adds the offline log directories (KIP-858).
+/// - v2: adds the cordoned log directories (KIP-1066).
 enum BrokerHeartbeatHandler {
     static func handle(
         _ request: BrokerHeartbeatRequest, version: Int16, _ driver: ControllerDriver,

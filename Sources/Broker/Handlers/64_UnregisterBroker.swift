@@ -2,7 +2,8 @@ internal import Controller
 internal import Model
 internal import WireMessages
 
-/// UnregisterBroker, v0 (KIP-631), by the active controller.
+/// The handler for UnregisterBroker (v0), which removes a broker's registration (KIP-631). It runs on the active
+/// controller.
 enum UnregisterBrokerHandler {
     static func handle(
         _ request: UnregisterBrokerRequest, version: Int16, _ driver: ControllerDriver,

@@ -4,7 +4,8 @@ internal import Ports
 internal import Transactions
 internal import WireMessages
 
-/// DescribeTransactions, v0 (KIP-664): what the coordinators on this broker know of transactional ids.
+/// The handler for DescribeTransactions (v0), which returns the state of transactional IDs that this broker coordinates
+/// (KIP-664).
 enum DescribeTransactionsHandler {
     private typealias Shown = DescribeTransactionsResponse.TransactionState
 

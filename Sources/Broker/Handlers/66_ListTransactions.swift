@@ -6,7 +6,11 @@ internal import Ports
 internal import Transactions
 internal import WireMessages
 
-/// ListTransactions, v0 to v2 (KIP-664, 994, 1152): the transactional ids that this broker coordinates.
+/// The handler for ListTransactions (v0 to v2), which lists the transactional IDs that this broker coordinates
+/// (KIP-664).
+///
+/// - v1: filters by transaction duration (KIP-994).
+/// - v2: filters by a regular expression on the transactional ID (KIP-1152).
 enum ListTransactionsHandler {
     private typealias Shown = ListTransactionsResponse.TransactionState
 
@@ -37,7 +41,7 @@ enum ListTransactionsHandler {
         }
     }
 
-    /// Patterns are matched away from the loop, as those of consumers are.
+    /// Filters the response by `pattern` and sends it. As for consumer subscriptions, matching runs off the event loop.
     private static func respond(
         _ exchange: Exchange, _ response: ListTransactionsResponse, matching pattern: String,
         _ node: Node

@@ -2,7 +2,8 @@ internal import Controller
 internal import Model
 internal import WireMessages
 
-/// AllocateProducerIds, v0 (KIP-730), from a broker to the active controller.
+/// The handler for AllocateProducerIds (v0), with which a broker obtains a block of producer IDs from the active
+/// controller (KIP-730).
 enum AllocateProducerIdsHandler {
     static func handle(
         _ request: AllocateProducerIdsRequest, version: Int16, _ driver: ControllerDriver,

@@ -5,10 +5,12 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// ConsumerGroupHeartbeat, v0 and v1 (KIP-848, 1082): joins, stays and leaves in one request. Served where the
-/// cluster has finalized `group.version` and `group.coordinator.rebalance.protocols` offers `consumer`.
+/// The handler for ConsumerGroupHeartbeat (v0 and v1), with which a member joins, stays in or leaves a consumer group
+/// (KIP-848). It requires `group.version` 1 or later, and `consumer` in `group.coordinator.rebalance.protocols`.
+///
+/// - v1: adds regular expression subscriptions, and members generate their own IDs (KIP-1082).
 enum ConsumerGroupHeartbeatHandler {
-    /// From here on members make their ids themselves.
+    /// The first version in which members generate their own member IDs.
     private static let ownIDFrom: Int16 = 1
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
@@ -97,7 +99,7 @@ extension ConsumerHeartbeat {
         instanceID = wire.instanceID
         self.client = client
         self.makesOwnID = makesOwnID
-        // Most say no more.
+        // Most heartbeats are only keep-alives, so skip the remaining fields.
         guard wire.hasNews else { return }
         rackID = wire.rackID
         rebalance = wire.rebalanceTimeoutMs < 0 ? nil : .milliseconds(wire.rebalanceTimeoutMs)
@@ -111,7 +113,7 @@ extension ConsumerHeartbeat {
 }
 
 extension ConsumerGroupHeartbeatRequest {
-    /// Whether the member says more than who it is and that it is there.
+    /// True if the heartbeat carries a state change rather than only a keep-alive.
     fileprivate var hasNews: Bool {
         rackID != nil || rebalanceTimeoutMs >= 0 || subscribedTopicNames != nil
             || subscribedTopicRegex != nil || serverAssignor != nil || topicPartitions != nil

@@ -5,7 +5,10 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// ConsumerGroupDescribe, v0 and v1 (KIP-848, 1099): groups of the consumer protocol, with epochs and targets.
+/// The handler for ConsumerGroupDescribe (v0 and v1), which returns the members, epochs and assignments of consumer
+/// groups (KIP-848).
+///
+/// - v1: returns whether each member uses the classic or the consumer protocol (KIP-1099).
 enum ConsumerGroupDescribeHandler {
     typealias Group = ConsumerGroupDescribeResponse.DescribedGroup
 

@@ -3,7 +3,7 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// ControllerRegistration, v0 (KIP-919), from any controller to the active one.
+/// The handler for ControllerRegistration (v0), with which a controller registers with the active controller (KIP-919).
 enum ControllerRegistrationHandler {
     static func handle(
         _ request: ControllerRegistrationRequest, version: Int16, _ driver: ControllerDriver,

@@ -2,7 +2,8 @@ internal import Controller
 internal import Model
 internal import WireMessages
 
-/// AssignReplicasToDirs, v0 (KIP-858), from a broker to the active controller.
+/// The handler for AssignReplicasToDirs (v0), with which a broker reports the log directories of its replicas to the
+/// active controller (KIP-858).
 enum AssignReplicasToDirsHandler {
     static func handle(
         _ request: AssignReplicasToDirsRequest, version: Int16, _ driver: ControllerDriver,
@@ -33,7 +34,7 @@ enum AssignReplicasToDirsHandler {
         }
     }
 
-    /// The answer has the shape of the request; codes stand in its order.
+    /// Builds a response with the same structure as the request. `codes` is in request order.
     private static func response(
         to request: AssignReplicasToDirsRequest, _ codes: [ErrorCode]
     ) -> AssignReplicasToDirsResponse {

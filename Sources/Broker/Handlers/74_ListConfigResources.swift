@@ -4,12 +4,16 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// ListConfigResources, v0 (KIP-1000: client metrics only) to v1 (KIP-1142: every kind): what settings
-/// can be asked of. Topics and brokers stand in the list whether they have settings of their own or not;
-/// client metrics and groups only with some. A controller answers too, which Kafka's does not: so the
-/// settings of all topics can be shown while no broker is up.
+/// The handler for ListConfigResources (v0 and v1), which lists the resources whose configs can be described.
+///
+/// Topics and brokers are always listed. Groups and client metrics subscriptions are listed only if they have dynamic
+/// configs. Unlike in Kafka, controllers also serve this API, so topic configs can be listed while no broker is
+/// running.
+///
+/// - v0: lists client metrics subscriptions only (KIP-1000).
+/// - v1: lists any resource type (KIP-1142).
 enum ListConfigResourcesHandler {
-    /// In the order of their numbers.
+    /// The supported resource types, sorted by type code.
     private static let kinds: [ConfigResourceKind] = [
         .topic, .broker, .brokerLogger, .clientMetrics, .group,
     ]
@@ -35,7 +39,7 @@ enum ListConfigResourcesHandler {
         }
     }
 
-    /// - Parameter nodes: those that tell their own settings where it was asked.
+    /// - Parameter nodes: The node IDs to list as broker and broker logger resources.
     private static func response(
         to request: ListConfigResourcesRequest, version: Int16, _ image: MetadataImage,
         nodes: [Identifier]

@@ -5,7 +5,8 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// DescribeTopicPartitions, v0 (KIP-966): topics in the order of their names, in pages of partitions.
+/// The handler for DescribeTopicPartitions (v0), which describes topics in name order, paginated by partition
+/// (KIP-966).
 enum DescribeTopicPartitionsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeTopicPartitionsRequest = try scope.request()

@@ -5,8 +5,8 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// ShareGroupHeartbeat, v1 (KIP-932): joins, stays and leaves in one request. Served where the cluster has finalized
-/// `share.version`.
+/// The handler for ShareGroupHeartbeat (v1), with which a member joins, stays in or leaves a share group (KIP-932). It
+/// requires `share.version` 1 or later.
 enum ShareGroupHeartbeatHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: ShareGroupHeartbeatRequest = try scope.request()
@@ -60,6 +60,6 @@ enum ShareGroupHeartbeatHandler {
 }
 
 extension Shard {
-    /// Whether the cluster has share groups (KIP-932).
+    /// True if the finalized `share.version` enables share groups (KIP-932).
     var servesShareGroups: Bool { image.level(of: FeatureName.shareVersion) >= 1 }
 }

@@ -5,8 +5,8 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// ShareGroupDescribe, v1 (KIP-932): share groups and their members; why they rebalanced, to those who ask by a tagged
-/// field of our own.
+/// The handler for ShareGroupDescribe (v1), which describes share groups and their members (KIP-932). A client can
+/// request the rebalance history with a Martlet-specific tagged field.
 enum ShareGroupDescribeHandler {
     typealias Group = ShareGroupDescribeResponse.DescribedGroup
 

@@ -6,8 +6,10 @@ internal import Shares
 internal import Wire
 internal import WireMessages
 
-/// ShareFetch, v1 and v2 (KIP-932, 1206, 1222): gives a member of a share group records that nobody else has, and
-/// takes what it says of those that it had.
+/// The handler for ShareFetch (v1 and v2), which applies a share group member's acknowledgements and acquires records
+/// for that member (KIP-932).
+///
+/// - v2: adds the acquire mode (KIP-1206) and acknowledgements that renew acquisition locks (KIP-1222).
 enum ShareFetchHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: ShareFetchRequest = try scope.request()
@@ -17,7 +19,7 @@ enum ShareFetchHandler {
         case .success(let found): member = found
         case .failure(let refusal): return refuse(scope.exchange, refusal.code)
         }
-        // Who only holds records longer fetches nothing.
+        // A request that renews acquisition locks must not also fetch records.
         let isRenewal = request.isRenewAck
         guard
             !isRenewal
@@ -29,7 +31,7 @@ enum ShareFetchHandler {
         do throws(ShareSessionRefusal) {
             partitions = try session(of: member, request, hasWords: !words.isEmpty, scope)
         } catch .tooMany {
-            // A moment later there may be room: who is told at once asks at once.
+            // The share session cache is full. Delay the error, because the client retries immediately.
             let wait = Duration.milliseconds(max(Int64(request.maxWaitMs), 0))
             let exchange = scope.exchange
             shard.loop.arm(at: shard.loop.now + min(wait, refusalPauseMax)) {
@@ -50,7 +52,8 @@ enum ShareFetchHandler {
         exchange.respond(response)
     }
 
-    /// The partitions that the member fetches from; none if the request ends its session.
+    /// Opens or updates the member's share session and returns the partitions to fetch. Returns no partitions if the
+    /// request closes the session.
     private static func session(
         of member: ShareMember, _ request: ShareFetchRequest, hasWords: Bool, _ scope: RequestScope
     ) throws(ShareSessionRefusal) -> [PartitionKey] {
@@ -124,8 +127,9 @@ enum ShareFetchHandler {
                 deadline: shard.loop.now + .milliseconds(max(Int64(request.maxWaitMs), 0))),
             allowed
         ) { parts.take(1, $0) }
-        // First, so that what is given back can be had again. The answer has to wait until it is stored, which may take
-        // longer than records are lent: given out before, they would count as delivered, and nobody have seen them.
+        // Apply the acknowledgements first, so that released records can be acquired again. The response must wait
+        // until they are persisted, which can outlast the acquisition lock. Records acquired before then could count as
+        // delivered without reaching the consumer.
         shard.acknowledge(words, by: member, access) { answers in
             parts.take(0, answers)
             if connection?.isClosed == true {
@@ -137,7 +141,7 @@ enum ShareFetchHandler {
         if !operation.isAnswered { connection?.park(operation) }
     }
 
-    /// Answers with how long the client must pause.
+    /// Sends the response and returns the client's throttle time.
     private static func answer(
         _ exchange: Exchange, _ shard: Shard, _ member: ShareMember, _ told: ToldPartitions
     ) -> Duration {
@@ -164,7 +168,7 @@ enum ShareFetchHandler {
     }
 }
 
-/// What the answer tells: of partitions that the request names, and of those with news.
+/// The partitions of a ShareFetch response: those in the request, and those with acquired records or an error.
 private struct ToldPartitions {
     private var answers: [PartitionKey: ShareAnswer] = [:]
     private var words: [PartitionKey: ErrorCode] = [:]
@@ -189,7 +193,7 @@ private struct ToldPartitions {
         if answer.currentLeader != nil, answers[key] == nil { answers[key] = answer.leaderOnly }
     }
 
-    /// Topic by topic.
+    /// The partition results, grouped by topic.
     var partitions: [ShareFetchResponseRenderer.Partition] {
         var place: [TopicID: Int] = [:]
         for key in order where place[key.topicID] == nil { place[key.topicID] = place.count }
@@ -206,7 +210,7 @@ private struct ToldPartitions {
 }
 
 extension ShareAnswer {
-    /// Where to go on, without an error: that is told of the words.
+    /// A copy with only the current leader. The response reports the error in the acknowledgement error code instead.
     fileprivate var leaderOnly: ShareAnswer {
         var answer = ShareAnswer()
         answer.currentLeader = currentLeader
@@ -215,7 +219,7 @@ extension ShareAnswer {
 }
 
 extension ShareFetchRequest {
-    /// The partitions that come into the session, or of which something is said.
+    /// The partitions in the request, which join the session or carry acknowledgements.
     fileprivate var named: [PartitionKey] {
         topics.flatMap { topic in
             topic.partitions.map { PartitionKey(TopicID(topic.topicID), $0.partitionIndex) }

@@ -4,7 +4,9 @@ internal import Shares
 internal import Wire
 internal import WireMessages
 
-/// ShareAcknowledge, v1 and v2 (KIP-932, 1222): takes what a member of a share group says of the records that it has.
+/// The handler for ShareAcknowledge (v1 and v2), which applies a share group member's acknowledgements (KIP-932).
+///
+/// - v2: adds acknowledgements that renew acquisition locks (KIP-1222).
 enum ShareAcknowledgeHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: ShareAcknowledgeRequest = try scope.request()

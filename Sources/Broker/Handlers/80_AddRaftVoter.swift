@@ -2,7 +2,10 @@ internal import Bytes
 internal import Raft
 internal import WireMessages
 
-/// AddRaftVoter, v0 and v1 (KIP-853, 1186), by the quorum's leader. Brokers forward it.
+/// The handler for AddRaftVoter (v0 and v1), which adds a voter to the metadata quorum (KIP-853). Brokers forward the
+/// request to the quorum leader.
+///
+/// - v1: the request can ask for a response before the change is committed (KIP-1186).
 enum AddRaftVoterHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: AddRaftVoterRequest = try scope.request()

@@ -2,7 +2,8 @@ internal import Bytes
 internal import Raft
 internal import WireMessages
 
-/// RemoveRaftVoter, v0 (KIP-853), by the quorum's leader. Brokers forward it.
+/// The handler for RemoveRaftVoter (v0), which removes a voter from the metadata quorum (KIP-853). Brokers forward the
+/// request to the quorum leader.
 enum RemoveRaftVoterHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: RemoveRaftVoterRequest = try scope.request()

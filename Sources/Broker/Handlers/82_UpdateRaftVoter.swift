@@ -3,7 +3,8 @@ internal import Model
 internal import Raft
 internal import WireMessages
 
-/// UpdateRaftVoter, v0 (KIP-853), from a voter to the quorum's leader.
+/// The handler for UpdateRaftVoter (v0), with which a voter reports its endpoints and supported `kraft.version` range
+/// to the quorum leader (KIP-853).
 enum UpdateRaftVoterHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: UpdateRaftVoterRequest = try scope.request()

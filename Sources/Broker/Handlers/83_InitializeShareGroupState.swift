@@ -3,7 +3,8 @@ internal import Model
 internal import ShareState
 internal import WireMessages
 
-/// InitializeShareGroupState, v0 (KIP-932): a group has found partitions to consume, or is given another start.
+/// Handles InitializeShareGroupState (v0), which a group coordinator sends when a share group subscribes to new
+/// partitions or its start offsets are altered (KIP-932).
 extension InitializeShareGroupStateRequest: ShareStateRequest {
     static func ask(
         _ mind: inout ShareStateShard, _ key: ShareStateKey, _ part: PartitionData,

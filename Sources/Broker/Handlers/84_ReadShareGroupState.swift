@@ -3,7 +3,8 @@ internal import Model
 internal import ShareState
 internal import WireMessages
 
-/// ReadShareGroupState, v0 (KIP-932): the leader of a partition begins to serve a group, and fences the one before.
+/// Handles ReadShareGroupState (v0), with which a partition leader loads the state of a share partition and fences the
+/// previous leader (KIP-932).
 extension ReadShareGroupStateRequest: ShareStateRequest {
     static func ask(
         _ mind: inout ShareStateShard, _ key: ShareStateKey, _ part: PartitionData,

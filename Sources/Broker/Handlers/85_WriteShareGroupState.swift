@@ -3,7 +3,10 @@ internal import Model
 internal import ShareState
 internal import WireMessages
 
-/// WriteShareGroupState, v0 and v1 (KIP-932, 1226): the leader of a partition tells how far a group has come.
+/// Handles WriteShareGroupState (v0 and v1), with which a partition leader persists the delivery state of a share
+/// partition (KIP-932).
+///
+/// - v1: adds the number of records whose delivery is complete (KIP-1226).
 extension WriteShareGroupStateRequest: ShareStateRequest {
     static func ask(
         _ mind: inout ShareStateShard, _ key: ShareStateKey, _ part: PartitionData,

@@ -3,9 +3,10 @@ internal import Model
 internal import ShareState
 internal import WireMessages
 
-/// DeleteShareGroupState, v0 (KIP-932): a group was deleted, or its offsets in some partitions.
+/// Handles DeleteShareGroupState (v0), which a group coordinator sends when a share group or some of its offsets are
+/// deleted (KIP-932).
 extension DeleteShareGroupStateRequest: ShareStateRequest {
-    /// A group is deleted although some of its topics are gone.
+    /// False, because a group's state must be deletable after its topics have been deleted.
     static var needsPartition: Bool { false }
 
     static func ask(

@@ -3,7 +3,10 @@ internal import Model
 internal import ShareState
 internal import WireMessages
 
-/// ReadShareGroupStateSummary, v0 and v1 (KIP-932, 1226): where a group is, for those who describe it.
+/// Handles ReadShareGroupStateSummary (v0 and v1), which returns the start offsets of share partitions for
+/// DescribeShareGroupOffsets (KIP-932).
+///
+/// - v1: returns the number of records whose delivery is complete (KIP-1226).
 extension ReadShareGroupStateSummaryRequest: ShareStateRequest {
     static func ask(
         _ mind: inout ShareStateShard, _ key: ShareStateKey, _ part: PartitionData,

@@ -6,9 +6,10 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// StreamsGroupHeartbeat, v0 (KIP-1071): joins, stays and leaves in one request. Served where the cluster has finalized
-/// `streams.version` and `group.coordinator.rebalance.protocols` offers `streams`. How far the state of tasks is, is
-/// taken and not looked at: only v1 tells it all, for warm-up tasks.
+/// The handler for StreamsGroupHeartbeat (v0), with which a member joins, stays in or leaves a streams group
+/// (KIP-1071). It requires `streams.version` 1 or later, and `streams` in `group.coordinator.rebalance.protocols`.
+///
+/// The handler ignores the task offsets in the request. Only v1 reports them completely, for warm-up tasks.
 enum StreamsGroupHeartbeatHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: StreamsGroupHeartbeatRequest = try scope.request()
@@ -48,7 +49,7 @@ enum StreamsGroupHeartbeatHandler {
         }
     }
 
-    /// What is wrong with the names of topics.
+    /// Returns an error message if the topology uses an internal topic or an invalid topic name.
     private static func fault(in topology: StreamsGroupHeartbeatRequest.Topology) -> String? {
         let names = Set(topology.topics).sorted()
         let prohibited = names.filter(InternalTopics.contains)
@@ -89,6 +90,6 @@ enum StreamsGroupHeartbeatHandler {
 }
 
 extension Shard {
-    /// Whether the cluster has streams groups (KIP-1071).
+    /// True if the finalized `streams.version` enables streams groups (KIP-1071).
     var servesStreamsGroups: Bool { image.level(of: FeatureName.streamsVersion) >= 1 }
 }

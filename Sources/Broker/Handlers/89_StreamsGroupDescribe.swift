@@ -4,8 +4,8 @@ internal import InternalRecords
 internal import Model
 internal import WireMessages
 
-/// StreamsGroupDescribe, v0 (KIP-1071): streams groups, their topologies and their members; why they rebalanced, to
-/// those who ask by a tagged field of our own.
+/// The handler for StreamsGroupDescribe (v0), which returns the topologies and members of streams groups (KIP-1071). A
+/// client can request the rebalance history with a Martlet-specific tagged field.
 enum StreamsGroupDescribeHandler {
     typealias Group = StreamsGroupDescribeResponse.DescribedGroup
 

@@ -4,7 +4,9 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// DescribeShareGroupOffsets, v0 and v1 (KIP-932, 1226): where share groups stand, and how much is left to them.
+/// The handler for DescribeShareGroupOffsets (v0 and v1), which returns the start offsets of share groups (KIP-932).
+///
+/// - v1: returns the lag of each partition (KIP-1226).
 enum DescribeShareGroupOffsetsHandler {
     typealias Question = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup
     typealias Group = DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseGroup
@@ -69,7 +71,7 @@ enum DescribeShareGroupOffsetsHandler {
         }
     }
 
-    /// All that a group has read of.
+    /// Returns all partitions for which the group has initialized share state.
     private static func known(to coordinator: GroupCoordinator, _ group: Identifier) -> [Asked] {
         let image = coordinator.shard.image
         let partitions = coordinator.mind.initializedPartitions(of: group) ?? PartitionSet()
@@ -80,7 +82,7 @@ enum DescribeShareGroupOffsetsHandler {
         }
     }
 
-    /// A topic, and what is asked of it. Without an id there is none of that name, and nobody has read of it.
+    /// A requested topic and its partitions. `id` is nil if the topic does not exist or the client may not describe it.
     private struct Asked {
         let name: Identifier
         let id: TopicID?

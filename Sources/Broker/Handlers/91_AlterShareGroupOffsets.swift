@@ -4,7 +4,7 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// AlterShareGroupOffsets, v0 (KIP-932): a share group without members is to begin elsewhere.
+/// The handler for AlterShareGroupOffsets (v0), which sets the start offsets of an empty share group (KIP-932).
 enum AlterShareGroupOffsetsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: AlterShareGroupOffsetsRequest = try scope.request()

@@ -4,7 +4,8 @@ internal import Metadata
 internal import Model
 internal import WireMessages
 
-/// DeleteShareGroupOffsets, v0 (KIP-932): a share group without members forgets that it has read of some topics.
+/// The handler for DeleteShareGroupOffsets (v0), which deletes an empty share group's offsets for the given topics
+/// (KIP-932).
 enum DeleteShareGroupOffsetsHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: DeleteShareGroupOffsetsRequest = try scope.request()

@@ -3,13 +3,13 @@ internal import Wire
 internal import WireMessages
 
 extension APITable {
-    /// What this build serves, and where.
+    /// All supported APIs, with their versions and listener kinds.
     static let served: APITable = {
         let broker: [ListenerKind] = [.broker]
         let controller: [ListenerKind] = [.controller]
         let both: [ListenerKind] = [.broker, .controller]
         var entries: [APIEntry] = []
-        // The answer to ApiVersions is made of the finished table.
+        // The ApiVersions handler needs the finished table, so it looks the table up lazily.
         @Sendable func table() -> APITable { APITable.served }
         entries += [
             APIEntry(
@@ -70,7 +70,7 @@ extension APITable {
         return APITable(entries)
     }()
 
-    /// What coordinators of transactions serve, and what they ask of partitions.
+    /// The transaction coordinator APIs, and WriteTxnMarkers, which the coordinator sends to partition leaders.
     private static func transactions(on broker: [ListenerKind]) -> [APIEntry] {
         [
             APIEntry(.initProducerId, 0...5, on: broker, InitProducerIdHandler.handle),
@@ -85,7 +85,7 @@ extension APITable {
         ]
     }
 
-    /// What coordinators of share state serve: groups and the leaders of partitions ask, through `SharePersister`.
+    /// The share coordinator APIs. Group coordinators and partition leaders call them through `SharePersister`.
     private static func shareState(on broker: [ListenerKind]) -> [APIEntry] {
         [
             shareState(InitializeShareGroupStateRequest.self, 0...0, broker),
@@ -107,10 +107,11 @@ extension APITable {
         }
     }
 
-    /// What group coordinators serve.
+    /// The group coordinator APIs.
     private static func groups(on broker: [ListenerKind]) -> [APIEntry] {
         [
-            // v2 is what Kafka shows (KIP-896); see the handler for those below.
+            // Like Kafka, advertise v2 as the minimum (KIP-896). `OffsetCommitHandler` explains why v0 and v1 are
+            // accepted.
             APIEntry(.offsetCommit, 0...10, shownFrom: 2, on: broker, OffsetCommitHandler.handle),
             APIEntry(.offsetFetch, 1...10, on: broker, OffsetFetchHandler.handle),
             APIEntry(.joinGroup, 0...9, on: broker, JoinGroupHandler.handle),

@@ -4,8 +4,8 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// Changes of this broker's own keys and certificates: tried here before they go to the controller, which has none of
-/// the files (KIP-226).
+/// Validation of dynamic changes to this broker's TLS keys and certificates (KIP-226). The broker checks them before it
+/// forwards the request, because the controller cannot read the broker's files.
 enum CertificateChanges {
     static func forward(_ request: IncrementalAlterConfigsRequest, _ scope: RequestScope) {
         // The check reads files that the request names, so only an authorized client may cause it.
@@ -21,7 +21,8 @@ enum CertificateChanges {
         }
     }
 
-    /// This broker's settings as they would be; nil if the request is not about its encryption.
+    /// Returns this broker's settings with the request applied, or nil if the request changes none of its `ssl.`
+    /// configs.
     private static func settings(
         after request: IncrementalAlterConfigsRequest, _ shard: Shard
     ) -> BrokerSettings? {
@@ -32,11 +33,11 @@ enum CertificateChanges {
         guard changes.contains(where: { $0.name.contains("ssl.") }) else { return nil }
         var own = shard.brokerSettings.dynamicOwn
         for change in changes {
-            // The other operations are for lists.
+            // Apply only SET (0) and DELETE (1). APPEND and SUBTRACT are for list configs.
             if change.configOperation <= 1 { own[change.name] = change.value }
         }
         var settings = shard.brokerSettings
-        // What is wrong by itself the controller refuses.
+        // Ignore invalid values here. The controller rejects them.
         _ = settings.replaceDynamic(clusterDefault: settings.dynamicDefault, own: own)
         return settings
     }

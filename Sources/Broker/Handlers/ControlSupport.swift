@@ -2,9 +2,9 @@ internal import Controller
 internal import Metadata
 internal import Model
 
-/// Pieces of the controller's requests that several handlers read alike.
+/// Conversions that several controller handlers share.
 extension FeatureRange {
-    /// The levels a node tells of a feature; nil if the range is empty.
+    /// Creates the supported range of a feature from a registration request. Returns nil if the range is empty.
     init?(told name: String, _ low: Int16, _ high: Int16) {
         guard low <= high else { return nil }
         self.init(name, low...high)
@@ -12,7 +12,7 @@ extension FeatureRange {
 }
 
 extension Endpoint {
-    /// A listener a node tells of; nil if its security protocol is unknown.
+    /// Creates an endpoint from a registration request. Returns nil if the security protocol is unknown.
     init?(told name: String, _ host: String, _ port: UInt16, _ security: Int16) {
         guard let security = SecurityProtocol(rawValue: security) else { return nil }
         self.init(listener: name, host: host, port: port, securityProtocol: security)
@@ -20,12 +20,12 @@ extension Endpoint {
 }
 
 extension Duration {
-    /// How long a client wants to wait; negative values count as no time.
+    /// Creates a request timeout from milliseconds. A negative value becomes zero.
     init(patienceMs: Int32) { self = .milliseconds(max(patienceMs, 0)) }
 }
 
 extension Result where Failure == ControllerError {
-    /// The success, if it is one.
+    /// The success value, or nil for a failure.
     var value: Success? {
         switch self {
         case .success(let value): value
@@ -33,7 +33,7 @@ extension Result where Failure == ControllerError {
         }
     }
 
-    /// The error, if it is one.
+    /// The error, or nil for a success.
     var refusal: ControllerError? {
         switch self {
         case .success: nil

@@ -6,8 +6,8 @@ internal import Ports
 internal import Wire
 internal import WireMessages
 
-/// The APIs that the active controller answers. On a broker's listener those that clients use are forwarded
-/// to it as they are (KIP-590).
+/// The APIs that the active controller serves, like Kafka's `ControllerApis`. A broker forwards the admin requests
+/// among them unchanged (KIP-590).
 enum ControllerAPIs {
     static let entries: [APIEntry] =
         forwarded + [
@@ -15,7 +15,8 @@ enum ControllerAPIs {
             entry(.brokerRegistration, 0...4, BrokerRegistrationHandler.handle),
             APIEntry(.brokerHeartbeat, 0...2, on: [.controller]) { (scope) throws(DecodeError) in
                 let request: BrokerHeartbeatRequest = try scope.request()
-                // A broken heartbeat connection is the first sign of a broker's end.
+                // Remember the broker, because the loss of its heartbeat connection is the earliest sign that it has
+                // failed.
                 scope.connection?.heartbeatOf = BrokerID(request.brokerID)
                 scope.decide(request, BrokerHeartbeatHandler.handle)
             },
@@ -57,7 +58,7 @@ enum ControllerAPIs {
             Request, Int16, ControllerDriver, @escaping (Request.Response) -> Void
         ) -> Void
 
-    /// From node to node only.
+    /// Returns the entry for an inter-node API, which only controller listeners serve.
     private static func entry<Request: RequestMessage>(
         _ key: ApiKey, _ versions: ClosedRange<Int16>, _ handler: @escaping Handler<Request>
     ) -> APIEntry {
@@ -66,7 +67,8 @@ enum ControllerAPIs {
         }
     }
 
-    /// From clients too. What `byItself` has an answer for is no business of the controller's.
+    /// Returns the entry for an admin API, which brokers forward. If `byItself` returns a response, the node sends that
+    /// response without involving the controller.
     private static func admin<Request: RequestMessage>(
         _ key: ApiKey, _ versions: ClosedRange<Int16>, _ handler: @escaping Handler<Request>,
         byItself: @escaping @Sendable (Request, RequestScope) -> Request.Response? = { _, _ in nil
@@ -76,7 +78,7 @@ enum ControllerAPIs {
         admin(key, versions, by: { _ in handler }, byItself: byItself, forward: forward)
     }
 
-    /// The same for a handler that has to know who asks.
+    /// Returns the entry for an admin API whose handler needs the request scope, for example for the principal.
     private static func admin<Request: RequestMessage>(
         _ key: ApiKey, _ versions: ClosedRange<Int16>,
         by handler: @escaping @Sendable (RequestScope) -> Handler<Request>,
@@ -85,7 +87,7 @@ enum ControllerAPIs {
         forward: @escaping @Sendable (Request, RequestScope) -> Void = { $1.forward() }
     ) -> APIEntry {
         APIEntry(key, versions, on: [.broker, .controller]) { (scope) throws(DecodeError) in
-            // Decoded here too, so that what cannot be read never leaves this broker.
+            // The broker also decodes the request, so that it never forwards a malformed one.
             let request = try scope.request(Request.self)
             if let response = byItself(request, scope) {
                 scope.exchange.respond(response)
@@ -118,7 +120,7 @@ extension RequestScope {
         }
     }
 
-    /// Answers from the metadata: as this loop knows it or, on a controller's listener, as the controller does.
+    /// Responds from a metadata image: the shard's on a broker listener, or the controller's on a controller listener.
     func respondFromImage<Response: ResponseMessage>(
         _ response: @escaping @Sendable (MetadataImage) -> Response
     ) {
@@ -129,7 +131,8 @@ extension RequestScope {
         }
     }
 
-    /// Runs `body` with this node's controller, on the metadata loop; a node without one hangs up.
+    /// Runs `body` with this node's controller on the metadata loop. Closes the connection if the node has no
+    /// controller.
     func withController(_ body: @escaping @Sendable (ControllerDriver) -> Void) {
         let exchange = exchange
         guard let cluster = shard.cluster else {

@@ -1,13 +1,14 @@
 internal import Model
 
-/// What is told instead of a code that an API knows only from its version `first` on.
+/// Substitutes for error codes that an API supports only from version `first`.
 extension ErrorCode {
-    /// Clients of before know INVALID_PRODUCER_EPOCH only (KIP-588).
+    /// Maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH for versions before `first` (KIP-588).
     func fenced(toldFrom first: Int16, in version: Int16) -> ErrorCode {
         self == .producerFenced && version < first ? .invalidProducerEpoch : self
     }
 
-    /// Clients of before would give up at KAFKA_STORAGE_ERROR, where they are to ask again (KIP-112).
+    /// Maps KAFKA_STORAGE_ERROR to NOT_LEADER_OR_FOLLOWER for versions before `first`, so that older clients retry
+    /// instead of failing (KIP-112).
     func storage(toldFrom first: Int16, in version: Int16) -> ErrorCode {
         self == .kafkaStorageError && version < first ? .notLeaderOrFollower : self
     }

@@ -4,7 +4,8 @@ internal import Model
 internal import Wire
 
 extension GroupHistory {
-    /// The last rebalances of a group as a tagged field; none if nobody asked for it.
+    /// Encodes a group's recent rebalances as a tagged field. Returns no fields unless the client requested the
+    /// history.
     static func fields(
         _ rebalances: [Groups.Rebalance], isAsked: Bool
     ) -> [RawTaggedField] {

@@ -1,6 +1,6 @@
 internal import Model
 
-/// Topics that brokers keep for themselves.
+/// The names of the internal topics in which the coordinators store their state.
 enum InternalTopics {
     static let offsets: Identifier = "__consumer_offsets"
     static let transactions: Identifier = "__transaction_state"

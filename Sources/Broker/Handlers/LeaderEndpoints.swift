@@ -1,7 +1,7 @@
 internal import Metadata
 internal import Model
 
-/// Gathers where the leaders named in an answer can be reached, so that the client need not ask (KIP-951).
+/// A collector for the endpoints of the leaders in a response. They save the client a Metadata request (KIP-951).
 struct LeaderEndpoints {
     struct Found {
         let id: BrokerID

@@ -3,11 +3,11 @@ internal import Model
 internal import Telemetry
 internal import WireMessages
 
-/// The levels of a node's loggers as configs (KIP-412). They are the node's own: not in the metadata, and
-/// as they were after a restart.
+/// The log levels of a node, exposed as BROKER_LOGGER configs (KIP-412). Changes are local to the node. They are not
+/// stored in the metadata log and are lost on restart.
 enum LoggerLevels {
     private static let resourceType: Int8 = 8
-    /// Where a value comes from: a level is always one that was set at run time.
+    /// The config source DYNAMIC_BROKER_LOGGER_CONFIG, which is reported for every level.
     private static let source: Int8 = 6
 
     static func described(_ logging: Logging) -> [DescribeConfigsResponse
@@ -22,7 +22,7 @@ enum LoggerLevels {
         }
     }
 
-    /// The answer to a request that is about loggers; nil for one that is about nothing of the kind.
+    /// Applies the log level changes in `request` and returns the response. Returns nil if it has no logger resources.
     static func altered(
         _ request: IncrementalAlterConfigsRequest, _ scope: RequestScope
     ) -> IncrementalAlterConfigsResponse? {
@@ -55,7 +55,7 @@ enum LoggerLevels {
         let reason: String
     }
 
-    /// What a resource's entries ask for: nil gives a logger's own level up.
+    /// Validates and returns the requested levels. A nil level removes the logger's override.
     private static func levels(
         _ resource: IncrementalAlterConfigsRequest.AlterConfigsResource, _ node: Node,
         mayAlter: Bool

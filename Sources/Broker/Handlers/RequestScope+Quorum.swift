@@ -5,12 +5,12 @@ internal import Raft
 internal import Wire
 
 extension RequestScope {
-    /// Hands a quorum request to the mind on the metadata loop and its answer back to the sender.
+    /// Passes a quorum request to the Raft state machine on the metadata loop and sends its response.
     ///
     /// - Parameters:
-    ///   - request: nil if it is not about the metadata partition.
-    ///   - translate: the mind's answer as a message; nil for one of another kind, which cannot be.
-    ///   - refused: the answer to what is not about the metadata partition.
+    ///   - request: The Raft request, or nil if the message does not address the metadata partition.
+    ///   - translate: Converts the Raft response to a message. Returning nil, for a mismatched response type, traps.
+    ///   - refused: Builds the response to send if `request` is nil.
     func quorum<Response: ResponseMessage>(
         _ request: Raft.Request?, clusterID: String?,
         translate: @escaping @Sendable (Raft.Response, SharedBytes) -> Response?,
@@ -29,8 +29,8 @@ extension RequestScope {
         }
     }
 
-    /// Hands a change of the voters to the quorum's leader: a broker forwards it, and a controller that does not
-    /// lead says so, to a broker that forwarded it in the Envelope.
+    /// Passes a voter change to the quorum leader. A broker forwards the request. A controller that is not the leader
+    /// returns NOT_LEADER_OR_FOLLOWER, or NOT_CONTROLLER on the Envelope if the request was forwarded.
     func changeVoters<Response: ResponseMessage>(
         _ request: Raft.Request, clusterID: String?,
         translate: @escaping @Sendable (Raft.Response.ChangeResponse) -> Response

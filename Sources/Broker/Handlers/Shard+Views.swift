@@ -3,7 +3,7 @@ internal import Model
 internal import Ports
 
 extension Shard {
-    /// Replicas that cannot serve now: on a fenced or unknown broker, or in a failed directory.
+    /// Returns the replicas that are on a fenced or unknown broker, or in an offline log directory.
     func offlineReplicas(of partition: PartitionImage) -> [BrokerID] {
         zip(partition.replicas, partition.directories).filter { id, directory in
             guard let broker = image.broker(id), !broker.isFenced else { return true }
@@ -20,10 +20,10 @@ extension Shard {
             ?? .none
     }
 
-    /// How long an answer waits for a topic that the controller has made to be known here.
+    /// How long a request waits for a newly created topic to appear in this shard's metadata image.
     static let topicWaitMax = Duration.seconds(2)
 
-    /// Runs `body` once all `topics` are known here, or after `topicWaitMax`.
+    /// Runs `body` once all `topics` are in this shard's metadata image, or after `topicWaitMax`.
     func whenKnown(_ topics: [Identifier], _ body: @escaping () -> Void) {
         guard topics.contains(where: { image.topicID(named: $0) == nil }) else {
             body()
@@ -37,8 +37,8 @@ extension Shard {
         }
     }
 
-    /// Runs `body` when an internal topic is known here. It is made when it is first needed; if that fails, `body`
-    /// finds out.
+    /// Creates an internal topic if it does not exist, and runs `body` once it is in this shard's metadata image.
+    /// `body` also runs if creation fails, so it must check for the topic.
     func whenMade(_ topic: Identifier, _ body: @escaping @Sendable (Shard) -> Void) {
         guard image.topicID(named: topic) == nil else {
             body(self)
@@ -53,7 +53,7 @@ extension Shard {
         }
     }
 
-    /// Called after each change of the metadata.
+    /// Completes the waits whose topics now exist. Called after each metadata update.
     func checkTopicWaits() {
         guard !topicWaits.isEmpty else { return }
         for wait in topicWaits
@@ -64,7 +64,7 @@ extension Shard {
     }
 }
 
-/// An answer that waits until topics are known.
+/// A callback that waits for topics to appear in the metadata image.
 final class TopicWait {
     let topics: [Identifier]
     private let body: () -> Void

@@ -3,7 +3,7 @@ internal import InternalRecords
 internal import Model
 internal import WireMessages
 
-// What is said of streams groups on the wire, in the words of their coordinator, and back.
+// Conversions between the streams group wire messages and the group coordinator's types.
 
 extension StreamsHeartbeat {
     typealias Wire = StreamsGroupHeartbeatRequest
@@ -41,7 +41,7 @@ extension StreamsHeartbeat {
 }
 
 extension StreamsGroupHeartbeatRequest.Topology {
-    /// All topics that it names; some more than once.
+    /// All topics in the topology, possibly with duplicates.
     var topics: [Identifier] {
         subtopologies.flatMap { part in
             part.sourceTopics + part.repartitionSinkTopics

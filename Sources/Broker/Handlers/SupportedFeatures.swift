@@ -1,6 +1,6 @@
 internal import Metadata
 
-/// The features this build knows and the levels it can work at (KIP-584), as clients are told.
+/// The features and level ranges that this build supports, as advertised in ApiVersions (KIP-584).
 enum SupportedFeatures {
     static let all = BootstrapRecords.finalizable
 }

@@ -2,10 +2,10 @@ internal import Controller
 internal import Model
 internal import WireMessages
 
-/// What is answered to who changes when a delegation token ends.
+/// The fields that the RenewDelegationToken and ExpireDelegationToken responses have in common.
 protocol TokenExpiryResponse {
     var errorCode: ErrorCode { get set }
-    /// The token's new end.
+    /// The token's new expiry time, in milliseconds since the Unix epoch.
     var expiryTimestampMs: Int64 { get set }
     init()
 }
@@ -20,7 +20,7 @@ extension TokenExpiryResponse {
         expiryTimestampMs = (outcome.value ?? .none).rawValue
     }
 
-    /// Why the client may not ask; nil if it may.
+    /// Returns an error response if the client may not use the delegation token APIs, and nil otherwise.
     static func refusal(of exchange: Exchange) -> Self? {
         exchange.mayHandleTokens
             ? nil : Self(.failure(ControllerError(.delegationTokenRequestNotAllowed)))

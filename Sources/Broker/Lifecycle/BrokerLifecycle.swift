@@ -8,18 +8,18 @@ internal import Telemetry
 internal import Wire
 internal import WireMessages
 
-/// The broker's membership of the cluster: it registers, sends heartbeats, is unfenced once it has caught
-/// up, and leaves in an orderly way. Lives on the metadata loop.
+/// The manager of the broker's cluster membership, like Kafka's `BrokerLifecycleManager`. The broker registers, sends
+/// heartbeats, is unfenced once it has caught up, and performs a controlled shutdown. Confined to the metadata loop.
 ///
 ///     starting ── registered ─▶ recovery ── unfenced ─▶ running ── leave() ─▶ pendingControlledShutdown
 ///        ▲                         │                        │                       │ may stop
 ///        └──── registration lost ──┴────────────────────────┘                       ▼ shuttingDown
 ///
-/// Heartbeats go out at a fixed interval on a connection of their own, so that nothing slow stands before
-/// them; an answered heartbeat extends the broker's lease. A broken connection is replaced at once: the
-/// controller allows a short grace for that before it fences (design: failure detection).
+/// Heartbeats are sent at a fixed interval on a dedicated connection, so that slow requests cannot delay them. Each
+/// successful heartbeat extends the broker's lease. A broken connection is replaced immediately, because the controller
+/// fences the broker after a short grace period.
 final class BrokerLifecycle {
-    /// Everything a registration tells about this broker.
+    /// The contents of this broker's BrokerRegistration request.
     struct Registration {
         let brokerID: BrokerID
         let clusterID: String
@@ -27,22 +27,22 @@ final class BrokerLifecycle {
         let endpoints: [Endpoint]
         let features: [(name: String, levels: ClosedRange<Int16>)]
         let rack: Identifier?
-        /// Failed ones too, as far as they are known: heartbeats say which failed.
+        /// The log directories, including failed ones whose ID is known. Heartbeats report which have failed.
         let directories: [DirectoryID]
-        /// Under which the directories were used before; `.none` after an unclean stop.
+        /// The broker epoch under which the directories were last used, or `.none` after an unclean shutdown.
         var previousEpoch = BrokerEpoch.none
     }
 
-    /// A feature whose levels begin at 0 can be told since 4.
+    /// Version 4 is the first that can report a feature whose minimum level is 0.
     static let registrationVersions: ClosedRange<Int16> = 4...4
-    /// Offline directories can be told since 1.
+    /// Version 1 is the first that can report offline directories.
     static let heartbeatVersions: ClosedRange<Int16> = 1...1
-    /// Pause after the first refusal; each further one doubles it, up to `retryPauseMax`. A controller that was
-    /// just elected is active within milliseconds.
+    /// The initial backoff after a rejected request. It doubles up to `retryPauseMax`. The values are small because a
+    /// newly elected controller becomes active within milliseconds.
     static let retryPause = Duration.milliseconds(2)
     static let retryPauseMax = Duration.milliseconds(50)
-    /// Pause after the first connection that was lost; each further one doubles it, up to `reconnectPauseMax`. Four
-    /// attempts fall into the controller's grace; of a new controller this broker hears by itself.
+    /// The initial backoff after a lost connection. It doubles up to `reconnectPauseMax`, so that four attempts fit in
+    /// the controller's grace period. The discovery of a new controller does not depend on these attempts.
     static let reconnectPause = Duration.milliseconds(20)
     static let reconnectPauseMax = Duration.milliseconds(160)
     /// The least timeout of a heartbeat. A timeout closes the connection, which the controller takes as a sign of a
@@ -54,34 +54,35 @@ final class BrokerLifecycle {
     private let loop: any Loop
     private let channel: ControllerChannel
     private(set) var epoch = BrokerEpoch.none
-    /// What this broker has replayed, on every loop.
+    /// Returns the metadata offset that all loops have applied.
     var appliedOffset: () -> Offset = { .none }
-    /// Why there may be no controller to register with, if the quorum knows.
+    /// Returns the reason why the quorum has no leader, if known.
     var quorumTrouble: () -> String? = { nil }
-    /// Directories that failed since the start.
+    /// The log directories that have failed since startup.
     var offlineDirectories: [DirectoryID] = []
-    /// The broker is registered under an epoch: to be noted before it may be unfenced (`registrationNoted`).
+    /// Called with the new broker epoch. The callee must persist it and call `registrationNoted` before the broker can
+    /// be unfenced.
     var registered: ((BrokerEpoch) -> Void)?
-    /// The controller counts on this broker.
+    /// Called when the controller unfences this broker for the first time.
     var unfenced: (() -> Void)?
-    /// Nothing is led here any more; the process may stop.
+    /// Called when the controlled shutdown has finished and the process may stop.
     var mayStop: (() -> Void)?
-    /// The broker cannot join, and says why.
+    /// Called with the reason when the broker cannot join the cluster.
     var failed: ((String) -> Void)?
 
-    /// Refusals since the last request that was granted.
+    /// The number of failed attempts since the last successful request.
     private var refusals = 0
-    /// Connections lost since the controller answered last, or another one was heard of.
+    /// The number of connections lost since the last heartbeat response or controller change.
     private var losses = 0
-    /// Why the last attempt to register came to nothing: told when it is another than before.
+    /// The cause of the last failed registration. A cause is logged only when it differs from the previous one.
     private var refusal: String?
     private var isHeartbeatInFlight = false
-    /// There is news since the heartbeat under way was sent.
+    /// True if another heartbeat was requested while one was in flight.
     private var mustRepeat = false
     private var hasServed = false
     /// Heartbeats ask the controller to fence this broker, because its storage is stalled.
     private var wantsFence = false
-    /// The directories say under which epoch they are in use.
+    /// True once the current broker epoch is persisted in the log directories.
     private var isNoted = false
     private var isLeaving = false
     private var isStopped = false
@@ -102,12 +103,12 @@ final class BrokerLifecycle {
         channel.disconnected = { [weak self] reason in self?.connectionLost(reason) }
     }
 
-    /// As whom this process registers, unless one before it did not live to hear the answer.
+    /// The incarnation ID to register with, unless a previous process crashed during its own registration.
     var incarnationID: UUID { registration.incarnationID }
 
     /// - Parameters:
-    ///   - previousEpoch: under which the directories were used before.
-    ///   - incarnationID: as whom to register; noted in the directories by now.
+    ///   - previousEpoch: The broker epoch under which the directories were last used.
+    ///   - incarnationID: The incarnation ID to register with. It must already be persisted in the directories.
     func start(previousEpoch: BrokerEpoch, as incarnationID: UUID) {
         registration.previousEpoch = previousEpoch
         registration.incarnationID = incarnationID
@@ -121,7 +122,7 @@ final class BrokerLifecycle {
         if id != controllerID { lease.controllerChanged(at: loop.now) }
         controllerID = id
         losses = 0
-        // The new controller gives Martlet brokers half a second to be heard.
+        // A new controller gives Martlet brokers only half a second to send a heartbeat.
         if id != nil, epoch != .none { heartbeat() }
     }
 
@@ -201,7 +202,8 @@ final class BrokerLifecycle {
         return pause
     }
 
-    /// The directories say that they are in use under `epoch`. From here on the broker may promise something.
+    /// Starts heartbeats after `epoch` is persisted in the log directories. Only then may the broker be unfenced and
+    /// acknowledge writes.
     func registrationNoted(_ epoch: BrokerEpoch) {
         guard epoch == self.epoch else { return }
         isNoted = true
@@ -260,7 +262,8 @@ final class BrokerLifecycle {
             register()
         default:
             if response.errorCode == .notController { lease.controllerChanged(at: loop.now) }
-            // A controller that is not active yet will not wait for the next tick to fence the silent.
+            // Retry before the next interval. Once the controller is active, it soon fences brokers without a
+            // heartbeat.
             loop.arm(at: loop.now + nextPause()) { [weak self] in self?.heartbeat() }
             node.log.write(
                 .info, "heartbeatRefused", peer: "controller", ["cause": response.errorCode])
@@ -283,7 +286,7 @@ final class BrokerLifecycle {
         }
     }
 
-    /// The controller's grace is short: be heard again on a new connection at once.
+    /// Reconnects quickly and sends a heartbeat, because the controller's grace period is short.
     private func connectionLost(_ reason: CloseReason) {
         isHeartbeatInFlight = false
         lease.connectionLost(at: loop.now)
@@ -294,7 +297,7 @@ final class BrokerLifecycle {
         loop.arm(at: loop.now + pause) { [weak self] in self?.heartbeat() }
     }
 
-    /// A directory failed: the controller moves its leaders.
+    /// Reports a failed log directory, so that the controller moves the leadership of its partitions.
     func directoryFailed(_ id: DirectoryID) {
         guard !offlineDirectories.contains(id) else { return }
         offlineDirectories.append(id)
@@ -315,14 +318,14 @@ final class BrokerLifecycle {
         heartbeat()
     }
 
-    /// Shards have replayed more metadata: the controller may be waiting for it.
+    /// Handles progress in metadata replay. Sends a heartbeat if the controller may be waiting for the new offset.
     func appliedMore() {
         if epoch != .none, appliedOffset().rawValue >= epoch.rawValue { node.isOpen = true }
         guard node.state == .recovery || isLeaving else { return }
         heartbeat()
     }
 
-    // MARK: Leaving
+    // MARK: Shutdown
 
     /// Begins a controlled shutdown: leaderships move first, then `mayStop` is called.
     func leave() {
@@ -348,9 +351,9 @@ extension NodeConfiguration {
         noOpInterval > .zero && noOpInterval <= quorumFetchTimeout * 3 / 2
     }
 
-    /// What a lease of this broker is made of.
+    /// The timing parameters of this broker's lease.
     var leaseTerms: LeadershipLease.Terms {
-        // Without no-op records a deposed controller finds out by its own check of the quorum only.
+        // Without no-op records, only the check-quorum timeout reveals to a controller that it was deposed.
         let check = quorumFetchTimeout * 3 / 2
         return LeadershipLease.Terms(
             longest: min(brokerSession, ControllerSettings.leaseMax),
@@ -363,7 +366,7 @@ extension NodeConfiguration {
 }
 
 extension ErrorCode {
-    /// Answers to a registration that will not change by asking again.
+    /// True for registration errors that are not retriable.
     fileprivate var isFinalForBroker: Bool {
         self == .inconsistentClusterId || self == .invalidRegistration
             || self == .unsupportedVersion || self == .invalidRequest

@@ -8,8 +8,8 @@ internal import Ports
 internal import Raft
 internal import Telemetry
 
-/// The node's part in the cluster: quorum, controller, membership, and everything it asks the active
-/// controller for. Lives on the metadata loop and owns all that lives there.
+/// The node's control plane: the Raft quorum, the controller, the broker lifecycle and all clients of the active
+/// controller. It owns every component on the metadata loop and is confined to that loop.
 final class ClusterLink {
     let node: Node
     let loop: any Loop
@@ -21,11 +21,11 @@ final class ClusterLink {
     let quorum: RaftDriver
     let publisher: MetadataPublisher
     let snapshots: SnapshotKeeper
-    /// Present in the role controller.
+    /// Nil unless the node has the controller role.
     let controller: ControllerDriver?
-    /// Present in the role broker.
+    /// Nil unless the node has the broker role.
     let lifecycle: BrokerLifecycle?
-    /// For everything but heartbeats.
+    /// The channel for all controller requests except broker registration and heartbeats.
     let channel: ControllerChannel
     let isrChanges: ISRChanges
     let producerIDs: ProducerIDs
@@ -35,7 +35,7 @@ final class ClusterLink {
     let forwarder: Forwarder
     let isolationMonitor: IsolationMonitor?
     private let enrollment: ControllerEnrollment?
-    /// Directories that do not say yet what they should of the registration, and what is to be done then.
+    /// The directories whose registration file is still being written. `whenNoted` runs when none is left.
     private var unnoted: Set<DirectoryID> = []
     private var whenNoted: (() -> Void)?
     private var noteNumber = 0
@@ -43,9 +43,9 @@ final class ClusterLink {
     private var kraftVersionTold: Int16 = 0
     /// Called when the checkpoint files must be written soon.
     var checkpointsWanted: (() -> Void)?
-    /// The node cannot go on.
+    /// Called with the reason after a fatal error.
     var failed: ((String) -> Void)?
-    /// The broker serves.
+    /// Called when the broker starts to serve clients.
     var serving: (() -> Void)?
 
     init(
@@ -111,7 +111,7 @@ final class ClusterLink {
         isolationMonitor?.start()
     }
 
-    /// All logs are open: the broker may join, once it is noted as whom.
+    /// Persists the incarnation ID and then registers the broker. Called when all logs are open.
     func logsLoaded(after run: PreviousRun) {
         guard !isLeaving, let lifecycle else { return }
         let incarnationID = run.attempt ?? lifecycle.incarnationID
@@ -153,8 +153,8 @@ final class ClusterLink {
         }
     }
 
-    /// Notes in every directory under which registration it is in use, then calls `done`: a restart that finds it in
-    /// all of them has all that was promised under it, however the process ended.
+    /// Writes the registration to every online directory and then calls `done`. If a restart finds it in all
+    /// directories, the broker still has all data acknowledged under that registration, even after a crash.
     private func note(_ note: RegistrationNote, then done: @escaping () -> Void) {
         let fileSystem = node.world.fileSystem
         let all = storage.directories
@@ -190,7 +190,8 @@ final class ClusterLink {
         done()
     }
 
-    /// A directory that says something else than is so must not be found by a restart and believed.
+    /// Takes a directory offline after its registration file could not be written, so that a restart does not rely on
+    /// the stale file.
     private func notNoted(in handle: LogDirectoryHandle, _ cause: FileError) {
         guard handle.fail() else { return }
         node.log.error("logDirectoryFailed", ["directory": handle.path, "cause": cause])
@@ -198,8 +199,8 @@ final class ClusterLink {
         directoryFailed(handle.id)
     }
 
-    /// Takes the notes back before the controller hears that this broker goes: should it be killed on the way,
-    /// nobody must take its end for an orderly one.
+    /// Deletes the registration files before the broker requests a controlled shutdown. If the process is killed during
+    /// the shutdown, the restart must not be mistaken for a clean one.
     private func forgetRegistration(then leave: @escaping () -> Void) {
         var missing = 1
         let forgotten = {
@@ -229,7 +230,7 @@ final class ClusterLink {
         noted(id)
     }
 
-    /// Hands over what this node leads, then calls `done`. Asked again, it goes on as it began.
+    /// Transfers this node's partition and quorum leadership and then calls `done`. Repeated calls have no effect.
     func leave(_ done: @escaping () -> Void) {
         guard !isLeaving else { return }
         isLeaving = true
@@ -251,7 +252,7 @@ final class ClusterLink {
         giveUpWithoutController(since: loop.now, finish)
     }
 
-    /// When the others stop too, there soon is no controller to hand anything to.
+    /// Ends the controlled shutdown early if no controller is known for a while, as when the whole cluster stops.
     private func giveUpWithoutController(since: Instant, _ finish: @escaping () -> Void) {
         guard loop.now - since < Self.controllerAbsenceMax else {
             finish()
@@ -266,9 +267,9 @@ final class ClusterLink {
 
     /// How long a controlled shutdown may take before the node stops anyway.
     static let leaveMax = Duration.seconds(10)
-    /// How long a leaving node looks for a controller.
+    /// How long a stopping node waits for a controller to become known.
     static let controllerAbsenceMax = Duration.seconds(1)
-    /// How long the quorum's leader waits for the others to hear that it goes.
+    /// How long a stopping quorum leader waits for the other voters to learn of its resignation.
     static let handOverMax = Duration.milliseconds(500)
 
     private func handOver(_ done: @escaping () -> Void) {
@@ -302,7 +303,7 @@ extension ClusterLink: QuorumListener {
         quorumMayHaveChanged()
     }
 
-    /// The loops tell clients the level of `kraft.version`, which is in no record of theirs.
+    /// Publishes `kraft.version` to the shards, which report it to clients. The metadata image does not contain it.
     private func quorumMayHaveChanged() {
         let level = quorum.raft.log.voters.kraftVersion
         guard level != kraftVersionTold else { return }
@@ -316,7 +317,7 @@ extension ClusterLink: QuorumListener {
             controller?.committed(batch.records, endingAt: batch.position)
         }
         if batches.contains(where: { $0.records.contains(where: \.isFeatureLevel) }) {
-            // A higher metadata.version may have room for what this controller could not tell before.
+            // A higher metadata.version may support the controller registration that was rejected before.
             enrollment?.enroll()
         }
         quorumMayHaveChanged()
@@ -331,7 +332,7 @@ extension ClusterLink: QuorumListener {
         channel.controllerChanged(to: leadership.leader, endpoint)
         lifecycle?.controllerChanged(to: leadership.leader, endpoint)
         if leadership.leader != nil { enrollment?.enroll() }
-        // A broker is open when it is registered; a controller alone, while it knows whom to follow.
+        // A broker opens once it is registered. A controller-only node is open while it knows the quorum leader.
         if !node.configuration.isBroker { node.isOpen = leadership.leader != nil }
         let leader = leadership.leader
         for shard in servingShards { shard.post { $0.controllerID = leader } }

@@ -5,10 +5,11 @@ internal import Telemetry
 internal import Wire
 internal import WireMessages
 
-/// This node's requests to the active controller, wherever it is. Lives on the metadata loop.
+/// The channel for this node's requests to the active controller, like Kafka's `NodeToControllerChannelManager`.
+/// Confined to the metadata loop.
 ///
-/// A request waits until a controller is known, is sent once, and fails when the connection or the
-/// leadership goes; whether it was acted on is then unknown, and the caller decides about repeating it.
+/// A request waits until a controller is known and is sent once. It fails if the connection breaks or the controller
+/// changes. The outcome is then unknown, and the caller decides whether to retry.
 final class ControllerChannel {
     /// Requests that may wait for a controller to be known.
     static let waitingMax = 1_000
@@ -17,13 +18,13 @@ final class ControllerChannel {
     private let transport: any Transport
     private let security: PeerSecurity
     private let clientID: Identifier
-    /// The controller last heard of; nil while there is none.
+    /// The last known active controller, or nil while the quorum has no leader.
     private(set) var controller: (id: BrokerID, endpoint: Endpoint)?
     private var connection: PeerConnection?
     private var waiting: [Waiting] = []
     /// Called when the connection to the controller broke.
     var disconnected: ((CloseReason) -> Void)?
-    /// Called when the controller has told what it speaks.
+    /// Called with the controller's supported API versions after version negotiation.
     var negotiated: ((PeerVersions) -> Void)?
 
     private struct Waiting {
@@ -43,7 +44,7 @@ final class ControllerChannel {
         self.transport = transport
     }
 
-    /// The quorum has another leader, or none.
+    /// Switches to a new quorum leader, or to none, and sends the requests that waited for a controller.
     func controllerChanged(to id: BrokerID?, _ endpoint: Endpoint?) {
         let next = id.flatMap { id in endpoint.map { (id: id, endpoint: $0) } }
         if let next, let controller, next.id == controller.id, next.endpoint == controller.endpoint
@@ -66,7 +67,7 @@ final class ControllerChannel {
     /// Sends `request` to the active controller, in the newest of `versions` that it offers; `completion` runs
     /// once, on this loop.
     ///
-    /// - Parameter patience: how long it may wait until a controller is known, if not for all of `timeout`.
+    /// - Parameter patience: How long the request waits for a controller to become known. Defaults to `timeout`.
     func send<Request: RequestMessage>(
         _ request: Request, versions: ClosedRange<Int16>, timeout: Duration,
         patience: Duration? = nil,

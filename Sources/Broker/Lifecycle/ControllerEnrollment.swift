@@ -5,8 +5,9 @@ internal import Ports
 internal import Telemetry
 internal import WireMessages
 
-/// Makes this controller's endpoints and features known to the cluster (KIP-919): told to each new active
-/// controller until the metadata has them. Lives on the metadata loop.
+/// The client that registers this controller's endpoints and features (KIP-919), like Kafka's
+/// `ControllerRegistrationManager`. It sends the registration to each new active controller until the metadata contains
+/// it. Confined to the metadata loop.
 final class ControllerEnrollment {
     static let retryPause = Duration.milliseconds(500)
 
@@ -26,7 +27,7 @@ final class ControllerEnrollment {
         incarnationID = UUID.random { node.world.entropy.next() }
     }
 
-    /// There is a controller to tell.
+    /// Sends the registration, unless the metadata already contains it or a request is in flight.
     func enroll() {
         let own = image().controller(node.configuration.nodeID)
         guard own?.incarnationID != incarnationID, !isInFlight, !isStopped else { return }
@@ -59,7 +60,7 @@ final class ControllerEnrollment {
         if case .success(let response) = result, response.errorCode == .none { return }
         guard !isStopped else { return }
         if case .success(let response) = result, response.errorCode == .unsupportedVersion {
-            // The cluster's metadata.version has no such records; nothing is lost but a listing.
+            // The metadata.version predates controller registration. This controller is merely missing from listings.
             return
         }
         loop.arm(at: loop.now + Self.retryPause) { [weak self] in self?.enroll() }

@@ -4,20 +4,20 @@ internal import Ports
 internal import Telemetry
 internal import WireMessages
 
-/// Tells the controller in which directory a replica lies (KIP-858), where the metadata says nothing or something
-/// else: a broker with several directories chooses itself. Without it the controller would not move the
-/// leaders of a directory that fails. Lives on the metadata loop.
+/// The client that reports each replica's log directory to the controller (KIP-858), like Kafka's `AssignmentsManager`.
+/// A broker with several directories places replicas itself, and reports those whose directory is missing or wrong in
+/// the metadata. The controller needs this to move leaders off a failed directory. Confined to the metadata loop.
 ///
-/// All that is new in one turn goes in one request, one request at a time.
+/// The assignments of one loop iteration are batched, and at most one request is in flight.
 final class DirectoryAssignments {
-    /// Kafka's brokers send no more at once.
+    /// The most assignments in one request, the same limit as in Kafka.
     static let batchMax = 2_250
     static let retryPause = Duration.milliseconds(200)
 
     private let node: Node
     private let loop: any Loop
     private let channel: ControllerChannel
-    /// In the order of asking; a replica stands here once.
+    /// The replicas to report, in arrival order and without duplicates.
     private var waiting: [PartitionKey] = []
     private var wanted: [PartitionKey: DirectoryID] = [:]
     private var isInFlight = false
@@ -32,7 +32,7 @@ final class DirectoryAssignments {
         loop = node.world.metadataLoop
     }
 
-    /// The replica of this broker lies in `directory`. Bounded by the replicas hosted here.
+    /// Queues a report that this broker's replica is in `directory`. The number of local replicas bounds the queue.
     func assign(_ key: PartitionKey, to directory: DirectoryID) {
         if wanted.updateValue(directory, forKey: key) == nil { waiting.append(key) }
         arm()
@@ -76,7 +76,7 @@ final class DirectoryAssignments {
             let own = place ?? request.directories.count - 1
             var partition = AssignReplicasToDirsRequest.PartitionData()
             partition.partitionIndex = key.partition
-            // Replicas of a topic are told one after the other.
+            // Consecutive replicas of the same topic share one topic entry.
             if request.directories[own].topics.last?.topicID != key.topicID.uuid {
                 var topic = AssignReplicasToDirsRequest.TopicData()
                 topic.topicID = key.topicID.uuid
@@ -94,14 +94,14 @@ final class DirectoryAssignments {
     ) {
         isInFlight = false
         guard case .success(let response) = result, response.errorCode == .none else {
-            // Registered anew meanwhile, or no controller: the same is asked again.
+            // The broker epoch has changed or no controller is available. Retry the same assignments.
             arm(after: Self.retryPause)
             return
         }
         for directory in response.directories {
             for topic in directory.topics {
                 for partition in topic.partitions where partition.errorCode != .none {
-                    // The topic is gone, or the replica: there is nothing to be told any more.
+                    // The topic or the replica no longer exists, so the assignment is not retried.
                     node.log.write(
                         .info, "directoryNotAssigned", peer: "controller",
                         [

@@ -6,13 +6,13 @@ internal import Telemetry
 internal import Wire
 internal import WireMessages
 
-/// Hands clients' admin requests to the active controller inside an Envelope (KIP-590) and its answers back.
-/// Lives on the metadata loop.
+/// The component that forwards admin requests to the active controller in an Envelope (KIP-590) and relays the
+/// responses, like Kafka's `ForwardingManager`. Confined to the metadata loop.
 ///
-/// Like Kafka's brokers it asks again when the controller changed or the connection broke, so a request may
-/// be carried out twice; the second time is answered with an error such as TOPIC_ALREADY_EXISTS.
+/// As in Kafka, it retries when the controller changes or the connection breaks, so a request may execute twice. The
+/// second attempt then returns an error such as TOPIC_ALREADY_EXISTS.
 final class Forwarder {
-    /// Requests under way at once; more are refused by closing their connection.
+    /// The most requests in flight. The broker closes the connection of any further request.
     static let inFlightMax = 1_000
     static let retryPause = Duration.milliseconds(50)
 

@@ -5,10 +5,10 @@ internal import Replication
 internal import Telemetry
 internal import WireMessages
 
-/// Carries the leaders' ISR changes to the controller (KIP-497): all that are wanted in one turn go in one
-/// AlterPartition, one request at a time. Lives on the metadata loop.
+/// The client that sends the leaders' ISR changes to the controller (KIP-497), like Kafka's `AlterPartitionManager`. It
+/// batches the changes of one loop iteration and has at most one request in flight. Confined to the metadata loop.
 final class ISRChanges {
-    /// With broker epochs (KIP-903).
+    /// Version 3 carries broker epochs (KIP-903).
     static let versions: ClosedRange<Int16> = 3...3
     static let retryPause = Duration.milliseconds(50)
 
@@ -28,9 +28,10 @@ final class ISRChanges {
         loop = node.world.metadataLoop
     }
 
-    /// Each leader has at most one proposal out, so the list is bounded by the partitions led here.
+    /// Queues an ISR change. A partition has at most one pending change, so the number of led partitions bounds the
+    /// queue.
     func propose(_ proposal: ISRProposal) {
-        // A newer leadership's wish takes the place of what an older one still waits to ask again.
+        // A proposal from a newer leader epoch replaces an older one that waits for a retry.
         waiting.removeAll { $0.key == proposal.key }
         waiting.append(proposal)
         arm()
@@ -106,8 +107,8 @@ final class ISRChanges {
         }
     }
 
-    /// Whether the controller has acted on it is unknown, and a leader must go on counting both ISRs: the
-    /// same change is asked for again until the controller says what became of it.
+    /// Retries changes whose outcome is unknown until the controller returns a result. In the meantime the leader must
+    /// take both the old and the proposed ISR into account.
     private func retry(_ sent: [ISRProposal], cause: String) {
         node.log.write(.info, "isrChangeNotSent", peer: "controller", ["cause": cause])
         repeatLater(sent)
@@ -148,16 +149,16 @@ final class ISRChanges {
     }
 }
 
-/// What the controller's answer to an ISR change means for the leader that asked.
+/// The outcome of an ISR change, derived from the AlterPartition response.
 enum ISRVerdict: Equatable, Sendable {
     /// The partition's state after the change.
     case state(AssignedState)
-    /// Certainly not made: the ISR known before holds.
+    /// The controller definitely rejected the change. The previous ISR remains valid.
     case notMade
-    /// The controller has a newer state, in which the change may have been made: until the metadata brings
-    /// it, both ISRs count.
+    /// The controller has a newer partition state, which may include the change. The leader takes both ISRs into
+    /// account until that state arrives in the metadata.
     case overtaken
-    /// Not looked at: ask again.
+    /// The controller did not process the change. The broker retries it.
     case again
 
     init(_ data: AlterPartitionResponse.PartitionData) {

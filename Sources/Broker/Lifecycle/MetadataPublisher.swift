@@ -6,11 +6,11 @@ internal import Ports
 internal import Security
 internal import Telemetry
 
-/// Replays committed metadata for the broker's role and publishes each new image to the loops. Lives on the
-/// metadata loop.
+/// The component that replays committed metadata and publishes each new image to the shards, like Kafka's
+/// `MetadataLoader`. Confined to the metadata loop.
 ///
-/// What is committed in one turn is published once. Every loop says when it has taken up an image; the lowest
-/// of their offsets is what this broker has applied, and is told with heartbeats.
+/// All records committed in one loop iteration produce one image. Each shard acknowledges an image after applying it.
+/// The lowest acknowledged offset is the broker's applied offset, which heartbeats report.
 final class MetadataPublisher {
     private let node: Node
     private let loop: any Loop
@@ -18,20 +18,20 @@ final class MetadataPublisher {
     /// The shard of the controller listeners, which owns no partitions.
     var listenerShard: LoopBound<Shard>?
     private var replay = MetadataReplay()
-    /// Up to where records were replayed, those of an open transaction included.
+    /// The last replayed offset, including the records of an open metadata transaction.
     private(set) var replayedOffset = Offset.none
     private var applied: [Offset]
     private var isArmed = false
-    /// What must be replayed before the loops are shown anything.
+    /// The condition for publishing the first image to the shards.
     private var gate: Gate
     private enum Gate {
         /// The broker is not registered yet.
         case closed
-        /// Closed below the broker's registration.
+        /// Publishing starts when replay reaches this offset, which is the broker's registration record.
         case opensAt(Offset)
         case open
     }
-    /// Called when all loops have applied more.
+    /// Called when `appliedOffset` advances.
     var appliedMore: (() -> Void)?
     private let lastOffset: Gauge
     private let lastTimestamp: Gauge
@@ -48,25 +48,26 @@ final class MetadataPublisher {
         failures = node.metrics.counter(Catalogue.metadataApplyErrors)
     }
 
-    /// Access rules were replayed that the loops do not know.
+    /// True if replayed ACL changes have not been published to the shards yet.
     private var hasNewAccess = true
-    /// Passwords were replayed that the loops do not know.
+    /// True if replayed SCRAM credential changes have not been published to the shards yet.
     private var hasNewCredentials = true
-    /// Where the log ended at the start. Below, what the loops know already is newer than what is replayed.
+    /// The log end offset at startup. Until replay reaches it, the shards' credentials are newer than the replayed
+    /// ones.
     var storedEnd = Offset.zero
-    /// The quorum has told what is committed. What lay on the disk may lack rules that were made since.
+    /// True once the quorum has delivered committed records. The state on disk alone may lack recent ACLs.
     private var isOfThePresent = false
 
-    /// The newest image, which loops may not have taken up yet.
+    /// The newest image, which the shards may not have applied yet.
     var image: MetadataImage { replay.published }
 
-    /// What a snapshot may be made of; nil in the middle of a metadata transaction.
+    /// The image to use for a snapshot, or nil during a metadata transaction.
     var snapshotImage: MetadataImage? { replay.isInTransaction ? nil : replay.latest }
 
-    /// What every loop has taken up.
+    /// The highest offset that every shard has applied.
     var appliedOffset: Offset { applied.min() ?? .none }
 
-    /// Records were committed, up to `position`.
+    /// Replays committed records that end at `position`.
     func committed(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
         isOfThePresent = true
         replayed(records, endingAt: position)
@@ -76,7 +77,7 @@ final class MetadataPublisher {
         do throws(ReplayError) {
             try replay.replay(records, endingAt: position)
         } catch {
-            // The controllers replayed the same records: going on would mean another state than theirs.
+            // Crash, because this node's state would otherwise diverge from the controllers' state.
             failures.add()
             node.log.error(
                 "metadataReplayFailed",
@@ -92,7 +93,7 @@ final class MetadataPublisher {
         arm()
     }
 
-    /// Scripts that make a user and wait for him look for the words that Kafka's log has then.
+    /// Logs a new SCRAM credential in Kafka's wording, because scripts that create a user wait for that line.
     private func tell(_ record: MetadataRecord) {
         guard case .userScramCredential(let credential) = record,
             let mechanism = ScramMechanism(rawValue: credential.mechanism)
@@ -107,7 +108,7 @@ final class MetadataPublisher {
             ])
     }
 
-    /// A snapshot replaces everything known before.
+    /// Replaces all replayed state with the contents of a snapshot.
     func loaded(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
         replay = MetadataReplay()
         hasNewAccess = true
@@ -116,10 +117,10 @@ final class MetadataPublisher {
         replayed(records, endingAt: position)
     }
 
-    /// The broker is registered: from that point on the metadata is of the present.
+    /// Allows publishing once replay reaches the broker's registration record.
     ///
-    /// The loops see nothing before. A state of the past would have them lead in epochs long gone, which their
-    /// logs must not take down, and delete replicas that were made later.
+    /// Shards receive no earlier image, because it would be stale. They would become leaders in old epochs, which their
+    /// logs must not record, and would delete replicas that were created later.
     func registered(at epoch: BrokerEpoch) {
         guard case .closed = gate else { return }
         gate = .opensAt(Offset(epoch.rawValue))
@@ -162,7 +163,8 @@ final class MetadataPublisher {
         LeaderChangeListener(node: node, shards: shards).metadataPublished(image, delta)
     }
 
-    /// A controller serves before its broker is registered, so the loops have the rules before everything else.
+    /// Publishes ACLs independently of the image, because a combined node serves controller requests before its broker
+    /// is registered.
     private func publishAccess() {
         guard isOfThePresent, hasNewAccess, !replay.isInTransaction,
             let settings = node.configuration.authorization
@@ -173,7 +175,8 @@ final class MetadataPublisher {
         listenerShard?.post { $0.accessChanged(authorizer) }
     }
 
-    /// The same for who logs in: nodes do before there is a quorum, and while its first records are on their way.
+    /// Publishes SCRAM credentials independently of the image, because nodes authenticate before the quorum has formed
+    /// and while its first records are replicated.
     private func publishCredentials() {
         guard node.logins.needsCredentials, isOfThePresent, hasNewCredentials,
             !replay.isInTransaction, replayedOffset.next >= storedEnd,

@@ -3,12 +3,12 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// Hands out producer ids from blocks that the controller gives to this broker (KIP-98, 1,000 each), and
-/// asks for the next block before one is used up. Lives on the metadata loop.
+/// The allocator of producer IDs (KIP-98), like Kafka's `RPCProducerIdManager`. It obtains blocks of 1,000 IDs from the
+/// controller and prefetches the next block before the current one runs out. Confined to the metadata loop.
 final class ProducerIDs {
-    /// Producers that may wait for a block.
+    /// The most requests that can wait for a block.
     static let waitingMax = 10_000
-    /// A new block is fetched when so few ids are left.
+    /// The allocator prefetches the next block when fewer IDs than this remain.
     static let low = 100
 
     private let node: Node
@@ -24,7 +24,7 @@ final class ProducerIDs {
         self.channel = channel
     }
 
-    /// Calls `completion` with an id that nobody else has, or with an error to retry.
+    /// Calls `completion` with a cluster-wide unique ID, or with a retriable error.
     func take(_ completion: @escaping (ErrorCode, ProducerID) -> Void) {
         if block.isEmpty, let following = next {
             block = following
@@ -60,7 +60,7 @@ final class ProducerIDs {
         guard case .success(let response) = result, response.errorCode == .none,
             response.producerIDLen > 0
         else {
-            // Retriable for the client, which knows its own patience.
+            // Return a retriable error, so that each client retries within its own timeout.
             let failed = waiting
             waiting = []
             for completion in failed { completion(.coordinatorLoadInProgress, .none) }

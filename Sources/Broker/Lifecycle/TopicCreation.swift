@@ -4,17 +4,18 @@ internal import Ports
 internal import Telemetry
 internal import WireMessages
 
-/// Makes topics that were asked for and do not exist: a client's on demand, and the internal ones. Lives on
-/// the metadata loop.
+/// The component that creates missing client topics and internal topics on demand, like Kafka's
+/// `AutoTopicCreationManager`. Confined to the metadata loop.
 final class TopicCreation {
-    /// Topics being made at once; further names wait for the client's next request.
+    /// The most topic creations in flight. Further topics are left for the client's next request.
     static let inFlightMax = 500
-    /// Time for an election. Whoever asked waits no longer for a controller, nor does what it has asked since.
+    /// How long a creation waits for a controller to become known. This covers an election, and limits the delay of the
+    /// client's request and of the requests queued behind it.
     static let patience = Duration.milliseconds(500)
 
     private let node: Node
     private let channel: ControllerChannel
-    /// Who waits for each topic under way.
+    /// The completion callbacks of each topic whose creation is in flight.
     private var waiting: [Identifier: [(ErrorCode) -> Void]] = [:]
 
     init(node: Node, channel: ControllerChannel) {
@@ -22,8 +23,8 @@ final class TopicCreation {
         self.channel = channel
     }
 
-    /// Makes `names` and calls `completion` with the errors of those that could not be made. A topic that
-    /// somebody else has made meanwhile is no error.
+    /// Creates the topics and calls `completion` with the errors of those that failed. TOPIC_ALREADY_EXISTS counts as
+    /// success.
     func create(_ names: [Identifier], _ completion: @escaping ([Identifier: ErrorCode]) -> Void) {
         create(
             names.map { InternalTopics.request(to: $0, node.configuration.settings) }, completion)
@@ -89,8 +90,8 @@ final class TopicCreation {
 }
 
 extension InternalTopics {
-    /// What makes a topic that somebody asks for: one that brokers keep for themselves in the shape that its
-    /// coordinator needs, any other in the default one.
+    /// Returns the CreateTopics entry for an automatically created topic. An internal topic gets the settings that its
+    /// coordinator needs, and any other topic gets the defaults.
     static func request(
         to name: Identifier, _ settings: BrokerSettings
     ) -> CreateTopicsRequest.CreatableTopic {
@@ -130,7 +131,7 @@ extension InternalTopics {
                 prefix,
                 [
                     ("cleanup.policy", "delete"), ("compression.type", "producer"),
-                    // Its coordinators cut it, and nobody else.
+                    // Retention is disabled, because only the share coordinator may delete these records.
                     ("retention.ms", "-1"), ("retention.bytes", "-1"), minInSync(prefix),
                 ])
         default:

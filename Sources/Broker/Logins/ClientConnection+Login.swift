@@ -7,31 +7,31 @@ internal import Security
 internal import Telemetry
 internal import Wire
 
-/// Who a client is, as long as its connection lives.
+/// The identity and authentication state of a client, kept for the lifetime of its connection.
 struct ClientIdentity {
-    /// What it has proved; nil where nobody logs in.
+    /// The SASL state machine. Nil if the listener does not use SASL.
     var login: ServerLogin?
-    /// As `User:ann`; nil before anybody has asked.
+    /// The principal, such as `User:ann`. Nil until authentication or the first request sets it.
     var principal: Identifier?
-    /// It has logged in by a delegation token.
+    /// True if the client authenticated with a delegation token.
     var isByToken = false
-    /// What ApiVersions told of its program (KIP-511).
+    /// The software name and version from the client's ApiVersions request (KIP-511).
     var software = ClientSoftware.unknown
     /// False for a connection that was accepted over the limit (`ProvisionalConnections`).
     var countsTowardsLimit = true
 }
 
-/// The login of a client, in front of all its requests.
+/// SASL authentication, which a client must complete before the node serves its other requests.
 extension ClientConnection {
-    /// Who has not logged in by then goes: strangers shall not keep connections.
+    /// The authentication timeout. It prevents unauthenticated clients from holding connections open.
     static let loginLimit = Duration.seconds(30)
 
-    /// Whether the client has still to log in.
+    /// True if the listener requires authentication and the client has not completed it.
     var isStranger: Bool {
         identity.login.map { $0.identity == nil } ?? false
     }
 
-    /// The listener is one where clients log in.
+    /// Applies the request size limit and the timeout for unauthenticated clients. Called on SASL listeners only.
     func awaitLogin() {
         connection.setFrameLimit(server.shard.node.logins.requestMaxBytes)
         connection.loop.arm(at: connection.loop.now + Self.loginLimit) { [weak self] in
@@ -40,7 +40,8 @@ extension ClientConnection {
         }
     }
 
-    /// Whether a frame is a request that may be served. Others are dealt with here.
+    /// Returns true if the authentication state allows the request in `frame`. Otherwise this method consumes the frame
+    /// as a raw SASL token, ignores it, or closes the connection.
     func admits(_ frame: SharedBytes) -> Bool {
         guard !isRefused, let login = identity.login else { return false }
         guard !login.awaitsBareToken else {
@@ -74,7 +75,7 @@ extension ClientConnection {
             ])
     }
 
-    /// The client names its mechanism.
+    /// Starts authentication with the mechanism from a SaslHandshake request, and returns the response's error code.
     func beginLogin(_ mechanism: String, isFramed: Bool) -> ErrorCode {
         let nonce = LoginNonce.make { server.shard.node.world.entropy.next() }
         let wasProved = identity.login?.identity != nil
@@ -86,7 +87,7 @@ extension ClientConnection {
         return error
     }
 
-    /// The client sends a token; only while one is awaited.
+    /// Processes a SASL token from the client. Call this only while the state machine expects a token.
     func received(token: SharedBytes) -> ServerLogin.Outcome {
         guard var login = identity.login,
             let door = server.shard.node.logins.door(of: server.listener.name)
@@ -108,8 +109,8 @@ extension ClientConnection {
         return outcome
     }
 
-    /// So clients send tokens after a handshake of version 0: without a header, and they are answered likewise. A
-    /// refusal has no words there.
+    /// Processes a SASL token that follows SaslHandshake v0. Tokens in both directions have no Kafka header, so a
+    /// failure closes the connection without an error message.
     private func take(bareToken token: SharedBytes) {
         switch received(token: token) {
         case .challenge(let answer), .proved(let answer, _):
@@ -121,7 +122,8 @@ extension ClientConnection {
         }
     }
 
-    /// The login is refused: the client hears it late, so that guessing takes time, and the connection ends (KIP-306).
+    /// Sends the response to a failed authentication after a delay, and then closes the connection. The delay slows
+    /// down password guessing (KIP-306).
     func endLate(_ answer: @escaping () -> Void) {
         stopHearing()
         let delay = server.shard.node.logins.refusalDelay
@@ -133,7 +135,7 @@ extension ClientConnection {
 }
 
 extension ServerLogin.Question {
-    /// A request begins with the number of its API.
+    /// Classifies a request by the API key in the first two bytes of its frame.
     fileprivate init(_ frame: SharedBytes) {
         guard frame.count >= 2 else {
             self = .other

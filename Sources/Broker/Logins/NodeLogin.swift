@@ -4,11 +4,11 @@ internal import Ports
 internal import SASL
 internal import Telemetry
 
-/// How this node logs in at others on one kind of listener.
+/// The SASL client configuration with which this node authenticates to other nodes on one listener.
 final class NodeLogin: Sendable {
     private let mechanism: SASLMechanism
     private let options: [Identifier: String]
-    /// The file with its token, which is read for each login, as tokens expire.
+    /// The path of the OAuth token file. Tokens expire, so the node reads the file for every authentication.
     private let tokenPath: String?
     private let world: World
     private let log: Log
@@ -29,7 +29,8 @@ final class NodeLogin: Sendable {
         self.log = log
     }
 
-    /// A login on a connection whose other side speaks these versions of SaslAuthenticate.
+    /// Starts authentication on a connection. `offered` is the range of SaslAuthenticate versions that the peer
+    /// supports.
     func begin(
         clientID: Identifier, offered: ClosedRange<Int16>?, on loop: any Loop
     ) throws(LoginFailure) -> ClientLogin {
@@ -54,7 +55,7 @@ final class NodeLogin: Sendable {
         }
     }
 
-    /// Another node did not let this one in. It will be asked again, and the log tells now and then.
+    /// Logs that authentication to another node failed. The node retries, so the message is rate limited.
     func failed(_ failure: LoginFailure, at address: String) {
         log.write(
             .error, "loginFailed", peer: address,

@@ -5,20 +5,20 @@ internal import SASL
 internal import Security
 internal import Telemetry
 
-/// Who logs in at this node, and how this node logs in at others, by the name of the listener.
+/// The SASL configuration of this node for inbound and outbound connections, by listener name.
 final class NodeLogins: Sendable {
-    /// How clients log in to a listener of this node.
+    /// The SASL server configuration of one listener.
     struct Door: Sendable {
         let terms: LoginTerms
-        /// Nil where no signed tokens are taken.
+        /// The JWKS file for verifying OAuth tokens. Nil if the listener does not accept signed tokens.
         let keys: WebKeyFile?
     }
 
     private let doors: [String: Door]
     private let own: [String: NodeLogin]
-    /// The largest request before a client is logged in.
+    /// The maximum size in bytes of a request from an unauthenticated client.
     let requestMaxBytes: Int
-    /// How long a client that was refused waits for the answer (KIP-306).
+    /// The delay before the response to a failed authentication (KIP-306).
     let refusalDelay: Duration
 
     init(_ configuration: NodeConfiguration, _ world: World, _ log: Log) {
@@ -41,20 +41,21 @@ final class NodeLogins: Sendable {
         refusalDelay = configuration.loginRefusalDelay
     }
 
-    /// How clients log in to a listener; nil if they do not.
+    /// Returns the SASL server configuration of `listener`, or nil if it does not use SASL.
     func door(of listener: String) -> Door? { doors[listener] }
 
-    /// How this node logs in on others' listeners of that name; nil if nobody asks who it is.
+    /// Returns the SASL client configuration for connecting to `listener` on other nodes, or nil if it does not use
+    /// SASL.
     func own(on listener: String) -> NodeLogin? { own[listener] }
 
-    /// Whether anybody logs in by a password that is kept in the metadata.
+    /// True if any listener enables SCRAM, whose credentials are stored in the metadata log.
     var needsCredentials: Bool {
         doors.values.contains { door in
             door.terms.mechanisms.contains { if case .scram = $0 { true } else { false } }
         }
     }
 
-    /// What keeps everybody out; nil if nothing does.
+    /// The error of the first listener whose JWKS file cannot be loaded, or nil if there is none.
     var trouble: String? {
         for (listener, door) in doors.sorted(by: { $0.key < $1.key }) {
             if let trouble = door.keys?.trouble { return "listener \(listener): \(trouble)" }
@@ -64,7 +65,7 @@ final class NodeLogins: Sendable {
 }
 
 extension LoginTerms {
-    /// What `server.properties` says of a listener.
+    /// Reads the SASL settings of `listener` from the broker configuration.
     fileprivate init(_ settings: BrokerSettings, listener: String) {
         let mechanisms = settings.mechanisms(of: listener)
         var sessionMax: [SASLMechanism: Duration] = [:]
@@ -111,14 +112,14 @@ extension TokenRules {
 }
 
 extension BrokerSettings {
-    /// The file with the keys that tokens are signed with.
+    /// Returns the path of the listener's JWKS file, or nil if it does not verify signed OAuth tokens.
     fileprivate func tokenKeyPath(of listener: String) -> String? {
         guard mechanisms(of: listener).contains(.oauthBearer) else { return nil }
         return text("sasl.oauthbearer.jwks.endpoint.url", of: listener, by: .oauthBearer)
             .flatMap { Self.path(ofURL: $0) }
     }
 
-    /// Where `file:///…` points to.
+    /// Returns the path of a `file:///` URL, or nil for any other URL.
     static func path(ofURL url: String) -> String? {
         url.hasPrefix("file:///") ? String(url.dropFirst("file://".count)) : nil
     }

@@ -5,9 +5,10 @@ internal import Model
 internal import Records
 
 extension RaftDriver {
-    /// The passwords of SCRAM that lie on the disk at the start, committed or not. By them nodes let each other in
-    /// until the quorum tells what holds: without them there would be none. In a new cluster they are those of the
-    /// formatting.
+    /// Returns the SCRAM credentials in the local metadata snapshot and log, including uncommitted records.
+    ///
+    /// Nodes authenticate each other with these credentials until committed metadata is available, because the quorum
+    /// could not form otherwise. In a new cluster they come from the `bootstrap` records that formatting wrote.
     func storedCredentials(
         _ bootstrap: [MetadataRecord]
     ) throws(MetadataStoreError) -> ScramCredentials {

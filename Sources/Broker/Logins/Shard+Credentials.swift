@@ -8,11 +8,11 @@ internal import Ports
 internal import SASL
 internal import Telemetry
 
-/// Passwords of SCRAM, as the metadata has them.
+/// The SCRAM credentials in the cluster metadata, by user and mechanism.
 typealias ScramCredentials = PersistentMap<ScramKey, UserScramCredentialRecord>
 
 extension Shard {
-    /// What is known to whoever checks a login.
+    /// Returns the credentials, token keys and current time that the SASL server needs to verify a client.
     func knowledge(of door: NodeLogins.Door) -> LoginKnowledge {
         LoginKnowledge(
             credential: { [self] in credential($0) ?? decoy(for: $0) },
@@ -45,8 +45,8 @@ extension Shard {
         }
     }
 
-    /// A credential of nobody, which looks like those that there are, and the same whenever and wherever it is asked
-    /// for.
+    /// Returns a fake credential for an unknown user, so that the SCRAM exchange does not reveal whether the user
+    /// exists. It resembles the real credentials and is the same on every node and for every attempt.
     private func decoy(for name: ScramName) -> ScramCredential {
         var model: UserScramCredentialRecord?
         for (_, record) in credentials {
@@ -61,7 +61,7 @@ extension Shard {
         } catch {
             noise = SharedBytes(utf8: LoginNonce.make { node.world.entropy.next() })
         }
-        // Nobody finds what has it as its hash.
+        // No client can pass verification, because that would require a hash preimage of `noise`.
         let keys = ScramKeys(storedKey: noise, serverKey: noise)
         return ScramCredential(
             keys: keys, salt: noise[0..<min(model?.salt.count ?? 24, noise.count)],

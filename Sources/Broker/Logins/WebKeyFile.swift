@@ -5,10 +5,10 @@ internal import SASL
 internal import Synchronization
 internal import Telemetry
 
-/// The keys that tokens are signed with, as a file has them. Whoever gives out tokens changes them now and then, so the
-/// file is read again: at logins, and not more often than `pause` allows. For all loops.
+/// A JWKS file with the keys that verify OAuth tokens, shared by all event loops. Issuers rotate their keys, so
+/// authentication reloads the file, at most once per `pause`.
 final class WebKeyFile: Sendable {
-    /// Least time between two readings.
+    /// The minimum interval between reloads.
     static let pause = Duration.seconds(5)
 
     private struct State {
@@ -31,10 +31,10 @@ final class WebKeyFile: Sendable {
         self.state = Mutex(state)
     }
 
-    /// Why there are no keys, or old ones.
+    /// The error of the last load, or nil if it succeeded. After an error the keys are missing or stale.
     var trouble: String? { state.withLock { $0.trouble } }
 
-    /// The keys in force. A file that cannot be read any more leaves those of before.
+    /// Returns the current keys. If a reload fails, the previous keys stay in use.
     func keys(at now: Instant) -> WebKeySet {
         let (keys, news) = state.withLock { state -> (WebKeySet, String?) in
             if let readAt = state.readAt, now - readAt < Self.pause { return (state.keys, nil) }
@@ -65,7 +65,7 @@ final class WebKeyFile: Sendable {
 }
 
 extension FileSystem {
-    /// The text of a file that is to be short: keys, or a token.
+    /// Reads a small text file, such as a key set or a token. Throws if the file exceeds 1 MiB.
     func shortText(of path: String) throws(FileError) -> String {
         let file = try open(path, .read)
         defer { file.close() }

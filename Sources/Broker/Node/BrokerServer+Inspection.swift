@@ -6,17 +6,17 @@ public import Ports
 internal import Raft
 internal import Replication
 
-/// What a node believes about the metadata quorum.
+/// One node's view of the metadata quorum.
 public struct QuorumFacts: Equatable, Sendable {
     public let term: Term
     public let isLeader: Bool
-    /// Nil until a leader told.
+    /// The high watermark of the metadata log, or nil until a leader has reported it.
     public let highWatermark: Offset?
-    /// The leader of the term, itself included, if it is known.
+    /// The leader of the term, if known. It can be this node.
     public let leader: BrokerID?
-    /// Whom it voted for in the term; not told by a leader.
+    /// The candidate that this node voted for in the term. A leader does not report its vote.
     public let voted: BrokerID?
-    /// Where the set of voters in force stands in the log; `.none` if it does not.
+    /// The offset of the current voter set in the log, or `.none` if the log does not contain it.
     public let votersOffset: Offset
     public let logEnd: Offset
     /// The time that the replica currently adds to its configured timeouts.
@@ -38,28 +38,28 @@ public struct QuorumFacts: Equatable, Sendable {
     }
 }
 
-/// What a node believes about one of its replicas.
+/// One node's view of one of its partition replicas.
 public struct ReplicaFacts: Equatable, Sendable {
     public let key: PartitionKey
     public let partition: TopicPartition
     public let isLeader: Bool
     public let leaderEpoch: LeaderEpoch
-    /// Of the state it acts on.
+    /// The epoch of the partition state that the replica currently uses.
     public let partitionEpoch: PartitionEpoch
-    /// Whom the leader counts on; empty of a follower.
+    /// The leader's ISR. Empty on a follower.
     public let inSyncReplicas: [BrokerID]
     public let logEndOffset: Offset
     public let highWatermark: Offset
-    /// The topic asks for a sync before an acknowledgement.
+    /// True if the topic requires an fsync before a write is acknowledged.
     public let flushesBeforeAck: Bool
-    /// The log is compacted.
+    /// True if the log is compacted.
     public let isCompacted: Bool
-    /// In which of the node's directories it lies.
+    /// The path of the log directory that holds the replica.
     public let directory: String
-    /// Where the newest epoch begins that the log knows of.
+    /// The start offset of the latest leader epoch in the log.
     public let newestEpochStart: Offset?
     public let logStartOffset: Offset
-    /// Everything below was compacted.
+    /// The offset below which the log has been compacted.
     public let cleanedUpTo: Offset
 
     public init(
@@ -86,12 +86,12 @@ public struct ReplicaFacts: Equatable, Sendable {
     }
 }
 
-/// What tells quickly that a replica's facts are others than before: numbers alone, with nothing to be counted.
+/// A fingerprint of `ReplicaFacts` for cheap change detection. It holds only scalars and needs no reference counting.
 public struct ReplicaGlance: Equatable, Sendable {
     fileprivate let key: PartitionKey
     public let isLeader: Bool
     fileprivate let leaderEpoch: LeaderEpoch
-    /// The ISR changes with it.
+    /// Stands in for the ISR, because every ISR change increments the partition epoch.
     fileprivate let partitionEpoch: PartitionEpoch
     fileprivate let logEndOffset: Offset
     fileprivate let highWatermark: Offset
@@ -103,20 +103,20 @@ public struct ReplicaGlance: Equatable, Sendable {
     fileprivate let directory: ObjectIdentifier
 }
 
-/// What a loop of a broker goes by when it answers for what it leads.
+/// The state that one of a broker's loops uses to serve requests as a leader.
 public struct StandingFacts: Sendable {
-    /// The registration it runs under.
+    /// The broker epoch of the current registration.
     public let epoch: BrokerEpoch
     public let hasLease: Bool
-    /// The last offset of the metadata it goes by.
+    /// The last offset of the loop's metadata image.
     public let metadataOffset: Offset
-    /// A log directory was given up.
+    /// True if a log directory is offline.
     public let hasOfflineDirectory: Bool
 }
 
-/// For those who check from outside that the cluster keeps its promises.
+/// Read access to internal state for external invariant checkers, such as the simulator.
 extension BrokerServer {
-    /// The quorum. Only on the metadata loop.
+    /// This node's view of the quorum. Use only on the metadata loop.
     public var quorumFacts: QuorumFacts {
         cluster.take().quorum.look { raft in
             let election = raft.electionState
@@ -128,22 +128,22 @@ extension BrokerServer {
         }
     }
 
-    /// The voters in force. Only on the metadata loop.
+    /// The current voters. Use only on the metadata loop.
     public var quorumVoters: [ReplicaKey] {
         cluster.take().quorum.raft.voters.voters.map(\.key)
     }
 
-    /// The metadata as last published to the loops, all of it committed. Only on the metadata loop.
+    /// The latest published metadata image, which contains only committed records. Use only on the metadata loop.
     public var metadataImage: MetadataImage { cluster.take().publisher.image }
 
-    /// Up to where metadata was replayed, for those who look often. Only on the metadata loop.
+    /// The last replayed metadata offset, which is cheap enough to poll. Use only on the metadata loop.
     public var metadataOffset: Offset { cluster.take().publisher.replayedOffset }
 
-    /// What was wrong with the last decision that the controller took back after its own check; nil if it never did.
-    /// Only on the metadata loop.
+    /// The error of the last operation whose records failed the controller's validation, or nil if none has failed. Use
+    /// only on the metadata loop.
     public var wrongDecision: String? { cluster.take().controller?.wrongDecision?.message }
 
-    /// What `loop` goes by. Only on that loop.
+    /// Returns the state of the shard on `loop`, or nil if `loop` has no shard. Call only on that loop.
     public func standingFacts(on loop: any Loop) -> StandingFacts? {
         guard let shard = shards.first(where: { $0.loop === loop })?.take() else { return nil }
         return StandingFacts(
@@ -152,19 +152,18 @@ extension BrokerServer {
             hasOfflineDirectory: shard.storage.hasOffline)
     }
 
-    /// The metadata that `loop` goes by. Only on that loop.
+    /// Returns the metadata image of the shard on `loop`. Call only on that loop.
     public func standingImage(on loop: any Loop) -> MetadataImage? {
         shards.first { $0.loop === loop }?.take().image
     }
 
-    /// Breaks the circles in which a node's parts hold each other for as long as its process runs, where many nodes
-    /// live in one process: what `loop` owns lets go of the rest. Only on that loop, when nothing will happen on it
-    /// any more.
+    /// Breaks the reference cycles of the components on `loop`, so that a process that runs many nodes can free this
+    /// one. Call only on that loop, after its last event.
     public func letGo(on loop: any Loop) {
         if let shard = shards.first(where: { $0.loop === loop })?.take() {
             shard.peers = []
             shard.cluster = nil
-            // What waits there leads back through its request.
+            // Parked requests in the partitions refer back to the shard.
             shard.partitions = [:]
             for fetcher in shard.fetchers.values { fetcher.connection = nil }
             shard.fetchers = [:]
@@ -184,8 +183,8 @@ extension BrokerServer {
         }
     }
 
-    /// Shows the replicas that `loop` owns, in no certain order, each with its facts for those who want them. Only on
-    /// that loop.
+    /// Calls `body` for each replica that `loop` owns, in unspecified order, with its fingerprint and a closure that
+    /// computes its full state. Call only on that loop.
     public func forEachReplica(
         on loop: any Loop, _ body: (ReplicaGlance, () -> ReplicaFacts) -> Void
     ) {

@@ -11,7 +11,7 @@ internal import Replication
 internal import Synchronization
 public import Telemetry
 
-/// Why a node cannot start, in words that name the thing and the remedy.
+/// An error that prevents a node from starting. The description states the cause and the remedy.
 public struct StartError: Error, CustomStringConvertible {
     public let description: String
     init(_ description: String) { self.description = description }
@@ -19,9 +19,9 @@ public struct StartError: Error, CustomStringConvertible {
 
 /// A running node: broker, controller or both.
 ///
-/// Start: directories are checked and locked, listeners bound, logs opened (and recovered after an unclean
-/// stop); then the loops take over. The node serves clients once it has replayed its own registration. Stop:
-/// leaderships move away, logs are closed, the mark of an orderly stop is written last.
+/// At startup the node checks and locks its directories, binds its listeners, and opens its logs, recovering them after
+/// an unclean shutdown. It serves clients once it has replayed its own registration. At shutdown it transfers
+/// leadership, closes the logs, and writes the clean shutdown marker last.
 public final class BrokerServer: Sendable {
     private let node: Node
     let shards: [LoopBound<Shard>]
@@ -34,9 +34,9 @@ public final class BrokerServer: Sendable {
     /// Starts a node.
     ///
     /// - Parameters:
-    ///   - facts: what the operating system says of the process, for `/metrics`; nil if it says nothing.
-    ///   - serving: called once, on the metadata loop, when the node serves.
-    ///   - failed: called when the node cannot go on; the process should end with its words.
+    ///   - facts: Returns operating system statistics of the process for `/metrics`, or nil if unavailable.
+    ///   - serving: Called once, on the metadata loop, when the node starts to serve.
+    ///   - failed: Called with a message after a fatal error. The caller should print it and exit.
     public static func start(
         _ configuration: NodeConfiguration, world: World, logging: Logging, metrics: Metrics,
         facts: @escaping @Sendable () -> ProcessFacts? = { nil },
@@ -74,7 +74,7 @@ public final class BrokerServer: Sendable {
             return LoopBound(shard, on: loop)
         }
         self.listenerShard = listenerShard
-        // Before anything changes on disk. Who connects from here on waits in the kernel's queue.
+        // Bind before modifying anything on disk. New connections wait in the kernel's backlog.
         listeners = try Self.listen(node, shards, listenerShard, brokerStorage, .served)
         let storage: NodeStorage
         let link: ClusterLink
@@ -117,7 +117,7 @@ public final class BrokerServer: Sendable {
                     failed(fault)
                     return
                 }
-                // That something is lost is noted before the checkpoints, which tell of it, are written anew.
+                // Persist any data loss before rewriting the checkpoints, which are the evidence of that loss.
                 link.logsLoaded(after: outcome.previousRun)
                 upkeep.take().start()
             }
@@ -137,7 +137,7 @@ public final class BrokerServer: Sendable {
         loading.start()
     }
 
-    /// Scripts and test containers wait for the words that Kafka's log has when a node serves.
+    /// Returns log fields with Kafka's startup message, which scripts and test containers wait for.
     private static func startedFields(_ configuration: NodeConfiguration) -> LogFields {
         let node = configuration.nodeID.rawValue
         var words = "[KafkaRaftServer nodeId=\(node)] Kafka Server started"
@@ -246,7 +246,7 @@ public final class BrokerServer: Sendable {
         return listeners
     }
 
-    /// Nobody asked for the default address: where another node has it already, this one goes without.
+    /// Starts the metrics listener. If the default address is in use, the node logs a warning and runs without it.
     private static func listenForMetrics(
         _ node: Node, _ storage: BrokerStorage
     ) throws(NetworkError) -> (any Listener)? {
@@ -299,7 +299,7 @@ public final class BrokerServer: Sendable {
             guard let home = shards.first(where: { $0.loop === connection.loop }) else {
                 preconditionFailure("connections live on the loops they were spread over")
             }
-            // Before it has caught up a broker would show clients an empty cluster.
+            // Reject clients until the broker has caught up, because it would report an empty cluster.
             guard context.kind == .controller || node.isOpen else { return nil }
             return home.take().admit(connection, to: context, table: table)
         }
@@ -327,7 +327,7 @@ public final class BrokerServer: Sendable {
 
     // MARK: Stopping
 
-    /// A controlled shutdown; `done` is called, on some loop, when the process may end.
+    /// Performs a controlled shutdown. Calls `done`, on any loop, when the process may exit.
     public func stop(_ done: @escaping @Sendable () -> Void) {
         let upkeep = upkeep
         let listeners = listeners

@@ -5,8 +5,7 @@ internal import Replication
 internal import Synchronization
 public import Telemetry
 
-/// What all parts of a running node share and may use from any loop: nothing here changes, but for a few
-/// atomics.
+/// The state that all components of a running node share. It is immutable or synchronized, so any loop can use it.
 public final class Node: Sendable {
     public let configuration: NodeConfiguration
     public let world: World
@@ -16,23 +15,23 @@ public final class Node: Sendable {
     public let metrics: Metrics
     let facts: @Sendable () -> ProcessFacts?
     let security: NodeSecurity
-    /// The broker's right to answer for its leaderships.
+    /// The lease that allows this broker to serve requests as a partition leader.
     let lease = Lease()
     let health: NodeHealth
     let disconnectedLeaders = DisconnectedLeaders()
     let fetching: FetchSettings
-    /// Fetch sessions of all loops together.
+    /// The most fetch sessions across all loops.
     let fetchSessionSlots: Int
     let shareSessions: ShareSessionKeeper
-    /// Connections of clients, and of nodes that come by the same listener, and how many there may be.
+    /// The connection counts and limits for clients, and for nodes that use the same listener.
     let connections: ConnectionLimit
     /// The limit of open file descriptors at startup.
     let descriptorLimit: Int
     /// The ports that the listeners have bound, by listener name. Written only during startup.
     let boundPorts = Mutex<[String: UInt16]>([:])
-    /// Bytes of clients' requests in memory.
+    /// The memory budget for received client requests.
     let requestBudget: RequestBudget
-    /// What is on its way, as much again.
+    /// A budget of the same size for requests that are still being received.
     let arrivalBudget: RequestBudget
     /// The memory of unread responses on broker listeners.
     let responseBudget: ResponseBudget
@@ -40,20 +39,20 @@ public final class Node: Sendable {
     let controllerResponseBudget: ResponseBudget
     /// Held by the background thread that decompresses a large batch, so that only one is in memory at a time.
     let largeDecompression = Mutex(())
-    /// What throttled replicas may send, and fetch.
+    /// The replication throttles for sending as a leader and for fetching as a follower.
     let leaderQuota = ReplicationQuota()
     let followerQuota = ReplicationQuota()
-    /// What clients use of their limits.
+    /// The clients' usage of their quotas.
     let clientQuotas = ClientQuotas()
-    /// Nil where there are no delegation tokens.
+    /// The keys for delegation tokens, or nil if tokens are disabled.
     let tokenKeys: TokenKeys?
-    /// Who logs in here, and how this node does elsewhere.
+    /// The authentication settings for inbound connections and for this node's outbound connections.
     let logins: NodeLogins
     /// `log.cleaner.io.max.bytes.per.second` and `log.scrub.io.max.bytes.per.second`.
     let cleaningRate = WorkRate()
     let cleaningMemory = CleaningMemory()
     let scrubbingRate = WorkRate()
-    /// Where coordinators have worked out what takes long.
+    /// The thread pool for slow coordinator work.
     let coordinatorWork: CoordinatorWork
     private let open = Atomic<Bool>(false)
     private let loading = Atomic<Int>(0)
@@ -116,32 +115,32 @@ public final class Node: Sendable {
         set { life.store(newValue.rawValue, ordering: .releasing) }
     }
 
-    /// Whether the node is of use: a broker from the moment it has replayed its own registration, and lets
-    /// clients in from then on; a controller alone while the quorum has a leader.
+    /// True if the node can serve requests. A broker opens, and accepts clients, once it has replayed its own
+    /// registration. A controller-only node is open while the quorum has a leader.
     var isOpen: Bool {
         get { open.load(ordering: .acquiring) }
         set { open.store(newValue, ordering: .releasing) }
     }
 
-    /// Logs that are still to be opened since the start; the largest number while nobody has counted them.
+    /// The number of logs that remain to be opened at startup, or `Int.max` until they have been counted.
     var logsLeft: Int {
         get { loading.load(ordering: .acquiring) }
         set { loading.store(newValue, ordering: .releasing) }
     }
 
-    /// Which of `count` shards owns a partition: the same for as long as the process runs.
+    /// Returns the index of the shard that owns a partition. The mapping is fixed for the lifetime of the process.
     func shardIndex(of key: PartitionKey) -> Int {
-        // The id is random, so its bits spread well; neighbours of a topic go round the loops.
+        // Topic IDs are random, so topics spread evenly. A topic's partitions are assigned round-robin.
         let spread = key.topicID.uuid.low &+ UInt64(UInt32(bitPattern: key.partition))
         return Int(spread % UInt64(world.dataLoops.count))
     }
 
-    /// The parts of a request by the shard that owns their partition, for each shard that has any.
+    /// Groups the parts of a request by the shard that owns their partition. Shards without parts are omitted.
     func byShard<Part>(
         _ parts: [Part], _ key: (Part) -> PartitionKey
     ) -> [(shard: Int, parts: [Part])] {
         guard let owner = parts.first.map({ shardIndex(of: key($0)) }) else { return [] }
-        // Most requests are for one loop, and need no lists.
+        // Most requests concern a single shard and need no allocation per shard.
         if parts.allSatisfy({ shardIndex(of: key($0)) == owner }) { return [(owner, parts)] }
         var lists = [[Part]](repeating: [], count: world.dataLoops.count)
         for part in parts { lists[shardIndex(of: key(part))].append(part) }
@@ -150,7 +149,7 @@ public final class Node: Sendable {
     }
 }
 
-/// How many connections are admitted, in all and per address (`max.connections`, KIP-402). From any loop.
+/// The total and per-address connection limits (`max.connections`, KIP-402). Safe to use from any loop.
 final class ConnectionLimit: Sendable {
     private let limits: Mutex<ConnectionLimits>
     private let addresses: [String: [String]]
@@ -167,7 +166,7 @@ final class ConnectionLimit: Sendable {
         limits.withLock { $0 = ConnectionLimits(settings, addresses: addresses) }
     }
 
-    /// Counts a connection if it may stay.
+    /// Counts a new connection and returns true, or returns false if it would exceed a limit.
     func admit(_ address: String) -> Bool {
         let (max, ownMax) = limits.withLock { ($0.total, $0.limit(of: address)) }
         return counts.withLock { counts in
@@ -179,7 +178,7 @@ final class ConnectionLimit: Sendable {
         }
     }
 
-    /// An admitted connection has ended.
+    /// Removes an admitted connection from the counts after it has closed.
     func release(_ address: String) {
         counts.withLock { counts in
             counts.all -= 1
@@ -189,7 +188,7 @@ final class ConnectionLimit: Sendable {
     }
 }
 
-/// When this broker's lease ends (`LeadershipLease`), for all loops.
+/// The expiry time of this broker's `LeadershipLease`, readable from any loop.
 final class Lease: Sendable {
     private let expiry = Atomic<Int64>(0)
     private let renewalDeadline = Atomic<Int64>(0)

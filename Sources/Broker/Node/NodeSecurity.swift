@@ -5,8 +5,8 @@ internal import Security
 internal import Telemetry
 internal import WireMessages
 
-/// What protects a node's connections, by the name of the listener: those to its own listeners, and its own to other
-/// nodes' listeners of that name.
+/// The node's TLS contexts and principal mappings, by listener name. A context serves both inbound connections to the
+/// listener and outbound connections to other nodes' listeners of the same name.
 final class NodeSecurity: Sendable {
     private let configuration: NodeConfiguration
     private let contexts: [String: any TLSContext]
@@ -48,18 +48,20 @@ final class NodeSecurity: Sendable {
         }
     }
 
-    /// Encrypts the streams of a listener; nil where they are plaintext.
+    /// Returns the listener's TLS context, or nil for a plaintext listener.
     func tls(of listener: String) -> (any TLSContext)? { contexts[listener] }
 
     // MARK: Principals
 
-    /// Who somebody is whose certificate has this subject, nil without one, as `User:ann`. Nil where no rule says so.
+    /// Maps a certificate subject to a principal such as `User:ann`. A nil subject maps to the anonymous principal.
+    /// Returns nil if no mapping rule matches.
     func principal(ofSubject subject: String?, by listener: String) -> Identifier? {
         guard let subject else { return AccessRule.anonymous }
         return mappings[listener]?.name(for: subject).map { "User:\($0)" }
     }
 
-    /// Nodes without rights among themselves are no cluster, and nothing would say why.
+    /// Fails startup if the node's own principal is not a super user. Nodes would otherwise deny each other's requests,
+    /// and the cluster would fail to form without a clear error.
     private func checkOwnRights() throws(StartError) {
         guard let terms = configuration.authorization, !terms.allowsWhatNoRuleNames else { return }
         for listener in [configuration.interBrokerListener] + configuration.controllerListenerNames
@@ -78,8 +80,8 @@ final class NodeSecurity: Sendable {
 
     // MARK: Renewal
 
-    /// Has all listeners go on with `settings`, and with the stores as they are now (KIP-226). What cannot be used is
-    /// told, and the listener goes on as before.
+    /// Reconfigures all TLS listeners with `settings` and reloads their key and trust stores (KIP-226). If that fails,
+    /// the listener logs an error and keeps its previous configuration.
     func settingsChanged(_ settings: BrokerSettings) {
         let log = log
         for (listener, context) in contexts.sorted(by: { $0.key < $1.key }) {
@@ -104,7 +106,8 @@ final class NodeSecurity: Sendable {
         log.error("certificatesNotRenewed", ["listener": listener, "cause": "\(problem)"])
     }
 
-    /// Whether all listeners could go on with `settings`. `done` hears why not, on some thread.
+    /// Validates `settings` for all TLS listeners without applying them. `done` receives the error or nil, on any
+    /// thread.
     func check(_ settings: BrokerSettings, done: @escaping @Sendable (String?) -> Void) {
         var trials: [Trial] = []
         do throws(SettingProblem) {
@@ -135,11 +138,11 @@ final class NodeSecurity: Sendable {
     }
 }
 
-/// What this node's connections to others by one listener need before requests may go out.
+/// The TLS, authentication and identity checks for this node's outbound connections to one listener.
 struct PeerSecurity: Sendable {
-    /// Encrypts the stream; nil for plaintext.
+    /// The TLS context, or nil for plaintext.
     let tls: (any TLSContext)?
-    /// Logs in; nil where nobody asks who comes.
+    /// The SASL login, or nil if the listener does not use SASL.
     let login: NodeLogin?
     private let log: Log?
     /// The identity that the peer must report. Nil matches any value.
@@ -181,8 +184,8 @@ struct PeerSecurity: Sendable {
         return mismatch
     }
 
-    /// A connection has ended: whoever asks by it tries again and again, so that nobody else would say why nodes do not
-    /// find together.
+    /// Logs a connection that closed because of a security failure. Callers retry silently, so no other message
+    /// explains why the nodes cannot connect.
     func ended(_ reason: CloseReason, to host: String) {
         guard case .failed(let error) = reason, error.kind == .insecure else { return }
         log?.write(

@@ -4,24 +4,25 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// `GET /metrics`, `/ready` and `/live` on `http.listener`, on `World.httpLoop`.
+/// The HTTP server for `GET /metrics`, `/ready` and `/live`. It listens on `http.listener` and runs on
+/// `World.httpLoop`.
 ///
-/// As much of HTTP/1.1 as scrapers and probes need: a request line and headers up to `requestMax` bytes, no
-/// body, one request a connection.
+/// It implements only the subset of HTTP/1.1 that scrapers and probes need: a request line and headers of up to
+/// `requestMax` bytes, no request body, and one request per connection.
 final class MetricsServer {
     static let requestMax = 8 << 10
     static let idleLimit = Duration.seconds(30)
 
-    /// What answers are made of; called on the server's loop.
+    /// The providers of the response bodies. The server calls them on its loop.
     struct Source: Sendable {
-        /// Nil if the node is ready, else what it waits for.
+        /// Returns nil if the node is ready, or else the reason why it is not.
         let unreadiness: @Sendable (Instant) -> String?
         /// Nil if the node works or will recover by itself, else why it needs a restart.
         let fatalProblem: @Sendable (Instant) -> String?
         let metrics: @Sendable (Instant) -> SharedBytes
     }
 
-    /// Listens; throws if the address cannot be had.
+    /// Starts to listen. Throws if the address cannot be bound.
     static func listen(
         host: String, port: UInt16, on loop: any Loop, transport: any Transport, source: Source
     ) throws(NetworkError) -> any Listener {
@@ -34,7 +35,7 @@ final class MetricsServer {
     }
 }
 
-/// One scrape or probe.
+/// The handler of one HTTP connection, which serves a single scrape or probe.
 private final class MetricsConnection: ConnectionHandler {
     private let source: MetricsServer.Source
     private var request: [UInt8] = []
@@ -112,7 +113,7 @@ private final class MetricsConnection: ConnectionHandler {
 }
 
 extension MetricsServer.Source {
-    /// A node's answers.
+    /// Returns the source that reports the health and metrics of `node`.
     static func of(_ node: Node, _ storage: BrokerStorage) -> MetricsServer.Source {
         let storageFailure: @Sendable () -> String? = {
             guard node.configuration.isBroker, storage.directories.allSatisfy(\.isOffline) else {
@@ -126,7 +127,7 @@ extension MetricsServer.Source {
             }
             guard node.configuration.isBroker else { return node.isOpen ? nil : "no leader yet" }
             return switch node.state {
-            // While another controller begins, a lease ends for a moment.
+            // Allow one second, because the lease lapses briefly during a controller failover.
             case .running where !node.lease.isRenewing(at: now - .seconds(1)):
                 "no controller answers: the quorum may have no leader"
             case .running: nil

@@ -8,9 +8,9 @@ final class NetworkMetrics {
     private let paused: Counter
     private var limits: [RequestLimit: Counter] = [:]
     private var listeners: [String: ListenerMetrics] = [:]
-    /// By API, version and who asks, made when first seen.
+    /// The request counters by API, version and sender (follower or client), created on first use.
     private var requests: [Int64: Counter] = [:]
-    /// By API and who asks, made when first seen.
+    /// The latency histograms by API and sender (follower or client), created on first use.
     private var times: [Int32: Histogram] = [:]
 
     init(registry: Metrics) {
@@ -21,7 +21,7 @@ final class NetworkMetrics {
         }
     }
 
-    /// The cells of a listener, which connections ask for once.
+    /// Returns a listener's metrics. Each connection looks them up once.
     func listener(_ name: String) -> ListenerMetrics {
         if let known = listeners[name] { return known }
         let made = ListenerMetrics(registry, name)
@@ -33,7 +33,7 @@ final class NetworkMetrics {
 
     func limitReached(_ limit: RequestLimit) { limits[limit]?.add() }
 
-    /// From the request's arrival to its answer, waiting for replicas or records included.
+    /// Records the total time from a request's arrival to its response, including waits for replicas or records.
     func requestAnswered(_ api: ApiKey, isFollower: Bool, took: Duration, at now: Instant) {
         let key = Int32(api.rawValue) << 1 | (isFollower ? 1 : 0)
         if let histogram = times[key] {
@@ -62,7 +62,8 @@ final class NetworkMetrics {
         counter.add()
     }
 
-    /// Fetches of consumers and of followers are told apart: the one may wait for long, the other must not.
+    /// Returns the metric label for an API. Consumer and follower fetches have separate labels, because high latency is
+    /// normal only for consumers.
     private static func name(_ api: ApiKey, _ isFollower: Bool) -> String {
         guard api == .fetch else { return "\(api)" }
         return isFollower ? "FetchFollower" : "FetchConsumer"

@@ -5,7 +5,8 @@ internal import ProducerState
 internal import Replication
 internal import Telemetry
 
-/// What one loop's partitions amount to: counted once a second, so that it costs nothing where records move.
+/// The gauges that summarize one loop's partitions. They are recomputed once a second, which keeps the cost off the
+/// produce and fetch paths.
 final class PartitionGauges {
     static let interval = Duration.seconds(1)
 
@@ -24,7 +25,7 @@ final class PartitionGauges {
     private let responsesWaiting: Gauge
     private let registry: Metrics
     private var sizes: [PartitionKey: (name: TopicPartition, cell: Gauge)] = [:]
-    /// Sizes are summed up over segments: less often.
+    /// The number of rounds between log size updates, which are costly because they sum over all segments.
     private static let roundsBetweenSizes = 10
     private var round = 0
 
@@ -57,7 +58,7 @@ final class PartitionGauges {
         producers.set(counts.producers)
         lag.set(shard.fetchers.values.map(\.maxLag).max() ?? 0)
         if shard.index == 0 {
-            // One loop tells for the node.
+            // Only the first shard reports the node-wide gauges.
             let (budget, arrivals) = (shard.node.requestBudget, shard.node.arrivalBudget)
             let used = budget.used
             requestBytes.set(Int64(used + arrivals.used))
@@ -113,7 +114,7 @@ final class PartitionGauges {
 }
 
 extension Partition {
-    /// Replicas that a reassignment adds: they are not expected to be in sync yet.
+    /// The number of replicas that a reassignment is adding. They are not expected to be in sync yet.
     fileprivate var added: Int {
         let state = shard.image.topic(key.topicID)?.partition(key.partition)
         return state?.addingReplicas.count ?? 0

@@ -2,7 +2,7 @@ internal import Model
 internal import Records
 internal import Telemetry
 
-/// One loop's metrics: cells that only this loop writes.
+/// The metrics of one shard. Only the shard's loop updates them.
 final class ShardMetrics {
     let network: NetworkMetrics
     private let registry: Metrics
@@ -24,10 +24,10 @@ final class ShardMetrics {
     let fetchPartitionsRead: Counter
     let descriptorRefusals: Counter
 
-    /// Topics counted by name; those beyond share one row, so that names cannot fill the memory.
+    /// The most topics with metrics of their own. Further topics share the label `other`, which bounds memory use.
     static let topicsMax = 10_000
 
-    /// A class, so that to look one up counts one reference.
+    /// One topic's counters. This is a class so that a lookup retains only one reference.
     private final class TopicCounters {
         let messagesIn: Counter
         let bytesIn: Counter
@@ -94,7 +94,7 @@ final class ShardMetrics {
         return made
     }
 
-    /// The topic is no more, or another by that name.
+    /// Removes the metrics of a topic that was deleted or recreated.
     func topicDeleted(_ topic: Identifier) {
         topics.removeValue(forKey: topic)?.remove(from: registry, topic.text)
     }

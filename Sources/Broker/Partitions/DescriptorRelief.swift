@@ -3,21 +3,21 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// Keeps the logs of a loop from using up the process's descriptors, for a directory in which a file cannot be opened
-/// goes offline (decision 0064).
+/// A limiter that stops the logs of one event loop from exhausting the process's file descriptors. A failure to open a
+/// file would take the log directory offline (decision 0064).
 ///
-/// A log keeps what it has opened until its next checkpoint. When descriptors are low it lets go at once, and has that
-/// checkpoint early; when they are spent nevertheless, who would open more is told to come back.
+/// A log keeps its files open until its next checkpoint. When descriptors are low, the logs close their files and
+/// checkpoint early. If descriptors run out anyway, requests that would open more files fail with a retriable error.
 final class DescriptorRelief {
-    /// Between two rounds, each of which syncs all that was written.
+    /// The minimum interval between two checkpoint rounds. Each round syncs all written data.
     private static let pause = Duration.seconds(1)
-    /// The same while other nodes are not let in.
+    /// The minimum interval while descriptors are too scarce to accept connections from other nodes.
     private static let pauseWhenUrgent = Duration.milliseconds(50)
 
     private unowned let shard: Shard
     private let fileSystem: any FileSystem
     private var lastRound: Instant?
-    /// Letting go has given next to nothing, and is not tried again before.
+    /// The earliest time to try closing files again after an attempt freed too few descriptors.
     private var futileUntil = Instant.zero
 
     init(_ shard: Shard) {
@@ -25,7 +25,7 @@ final class DescriptorRelief {
         fileSystem = shard.node.world.fileSystem
     }
 
-    /// Whether a log may be written or read now. To be asked before each.
+    /// Returns true if enough descriptors are free to read or write a log. Call this before every read and write.
     func mayOpenFiles() -> Bool {
         guard fileSystem.descriptorSupply > .ample else { return true }
         beginRoundsIfDue()
@@ -41,7 +41,7 @@ final class DescriptorRelief {
         return false
     }
 
-    /// On all loops: the descriptors may be those of one that has nothing to do.
+    /// Starts a checkpoint round on every event loop, because an idle loop may be the one that holds the descriptors.
     func beginRoundsIfDue() {
         let pause = isUrgent ? Self.pauseWhenUrgent : Self.pause
         if let lastRound, shard.loop.now - lastRound < pause { return }
@@ -49,7 +49,7 @@ final class DescriptorRelief {
         for peer in shard.peers { peer.post { $0.descriptors.beginRound() } }
     }
 
-    /// Whether only few logs at a time may be synced or closed, which opens files before it gives any back.
+    /// True if only a few logs may be synced or closed at a time. Both operations open files before they close any.
     var isUrgent: Bool { fileSystem.descriptorSupply >= .noneForConnections }
 
     private var isSpent: Bool { fileSystem.descriptorSupply == .spent }

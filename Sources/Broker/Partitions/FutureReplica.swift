@@ -7,20 +7,21 @@ internal import Records
 internal import Replication
 internal import Telemetry
 
-/// A replica on its way into another directory of the node (KIP-113): a log beside that of the partition, which
-/// follows it and takes its place. Lives on the partition's loop.
+/// A copy of a replica that is being moved to another log directory of this broker (KIP-113). The future log follows
+/// the current log and replaces it once it has caught up, as with Kafka's `ReplicaAlterLogDirsThread`. Confined to the
+/// partition's event loop.
 ///
-///     copying ── nearly there, on disk ─▶ closing: no appends ── on disk ─▶ in its place
-///        └──────── cancelled, no room, a directory failed, the partition goes ─▶ stopped
+///     copying ── caught up and synced ─▶ closing: no appends ── synced ─▶ replaces the current log
+///        └──────── cancelled, disk full, directory failed, partition removed ─▶ stopped
 ///
-/// What is copied is read on the thread of the directory it comes from, a piece at a time, and appended here. Appends
-/// to the partition are refused for the moment between the last piece and the exchange, as after a truncation;
-/// producers and fetchers ask again. Whoever writes into the new directory is not to wait for a copy: it goes when that
-/// is full.
+/// The source directory's background thread reads one chunk at a time, and the event loop appends it to the future log.
+/// The partition rejects appends between the last chunk and the swap, and producers and fetchers retry. If the target
+/// directory fills up, the copy is deleted so that it does not block other writes to that directory.
 ///
-/// Where the partition's log has a hole that cannot be filled, the copy's beginning comes from the leader (`Renewal`).
+/// If the current log has a corrupt range that cannot be repaired in place, the first part of the copy is fetched from
+/// the leader (`Renewal`).
 final class FutureReplica {
-    /// Bytes of a piece, and how near the end the copy must be for the exchange.
+    /// The chunk size in bytes. The swap starts only when the copy lags by at most this much.
     static let pieceMax = 1 << 20
     static let retryPause = Duration.seconds(1)
 
@@ -35,12 +36,12 @@ final class FutureReplica {
     private unowned let partition: Partition
     private let loop: any Loop
     private var state = State.copying
-    /// What comes from the leader.
+    /// The part of the log to fetch from the leader, or nil for an ordinary move.
     let renewal: Renewal?
     private var hasLeadersPart = false
-    /// What is to be copied is damaged: it is copied once it was repaired.
+    /// True while the copy waits for corrupt source data to be repaired.
     private var waitsForRepair = false
-    /// Counts the changes of the partition's log that void a piece on its way.
+    /// Incremented when the source log changes in a way that invalidates a chunk in flight.
     private var generation = 0
 
     init(
@@ -54,20 +55,20 @@ final class FutureReplica {
         loop = partition.shard.loop
     }
 
-    /// Records it is behind the partition's log.
+    /// The number of offsets by which the copy lags behind the current log.
     var lag: Int64 { max(0, partition.log.logEndOffset - log.logEndOffset) }
 
     func start() { step() }
 
-    /// Nothing more is done; what is under way comes to nothing.
+    /// Stops the copy. The results of operations in flight are ignored.
     func stop() {
         state = .stopped
         renewal?.reader.close()
     }
 
-    /// The partition's log was cut, or began anew elsewhere.
+    /// Handles a truncation of the source log, or its restart at another offset.
     func sourceChanged() {
-        // What it was to be joined to may be gone.
+        // The local records that were to follow the leader's part may have been truncated.
         guard renewal == nil else { return beginAnew() }
         generation += 1
         guard state == .copying else { return }
@@ -90,7 +91,8 @@ final class FutureReplica {
                 try log.truncateFully(andStartAt: source.logStartOffset, now: loop.wallTime)
             }
             if partition.shard.node.world.fileSystem.descriptorSupply > .ample {
-                // A copy keeps four files for each segment until its next checkpoint, and a piece may begin one.
+                // The copy holds four open files per segment until its next checkpoint, and each chunk may roll a
+                // segment.
                 source.releaseFiles()
                 if let ticket = try log.prepareCheckpoint() { return sync(ticket, isAll: false) }
             }
@@ -102,7 +104,7 @@ final class FutureReplica {
         }
     }
 
-    /// Where the partition's log goes on behind the copy.
+    /// The next offset to copy from the source log.
     private var next: Offset { max(log.logEndOffset, renewal?.end ?? .zero) }
 
     private func piece() throws(LogError) -> LogSlice {
@@ -126,7 +128,7 @@ final class FutureReplica {
 
     private func loaded(_ bytes: Result<SharedBytes, LogError>, _ began: Int) {
         guard state == .copying, !partition.isOffline else { return }
-        // Of a log that was cut meanwhile the bytes may be others.
+        // If the source log was truncated during the read, the bytes may be stale.
         guard began == generation else { return step() }
         switch bytes {
         case .failure(let error): sourceFailed(error)
@@ -139,7 +141,7 @@ final class FutureReplica {
         }
     }
 
-    /// `replica.alter.log.dirs.io.max.bytes.per.second`, by a pause after each piece.
+    /// Returns the delay after a chunk of `count` bytes that enforces `replica.alter.log.dirs.io.max.bytes.per.second`.
     private func pause(for count: Int) -> Duration {
         let rate = partition.shard.brokerSettings.int(
             "replica.alter.log.dirs.io.max.bytes.per.second")
@@ -155,13 +157,13 @@ final class FutureReplica {
         loop.arm(at: loop.now + pause) { [weak self] in self?.step() }
     }
 
-    // MARK: From the leader
+    // MARK: Fetching from the leader
 
     private func fetch(_ renewal: Renewal) {
         guard partition.role == .follower(of: renewal.leader),
             partition.assigned.leaderEpoch == renewal.epoch
         else {
-            // Another leader has compacted otherwise, and what two have left does not fit together.
+            // Each replica compacts independently, so data from two different leaders must not be combined.
             return beginAnew()
         }
         renewal.reader.read(from: log.logEndOffset, at: renewal.leader) { [weak self] answer in
@@ -176,7 +178,7 @@ final class FutureReplica {
         }
     }
 
-    /// The scrubber finds out what is to be done now.
+    /// Abandons the resync and has the scrubber re-examine the corrupt ranges.
     private func beginAnew() {
         partition.endRenewal()
         partition.lookAgainAtHoles()
@@ -199,13 +201,14 @@ final class FutureReplica {
 
     // MARK: Exchange
 
-    /// Everything is copied: makes it durable, first while appends go on, so that the moment without is short.
+    /// Syncs the copy once it has caught up. The first sync runs while the partition still accepts appends, which keeps
+    /// the pause for the swap short.
     private func approach() throws(LogError) {
         guard let ticket = try log.prepareCheckpoint() else { return try reached() }
         sync(ticket, isAll: true)
     }
 
-    /// Copying goes on after it, unless the ticket is of all that there was to copy.
+    /// Syncs the copy. Copying resumes afterwards unless `isAll` indicates that the ticket covers the whole source log.
     private func sync(_ ticket: FlushTicket, isAll: Bool) {
         let (me, began) = (LoopBound(self, on: loop), generation)
         directory.flusher.sync([ticket], on: loop) { failure in
@@ -223,7 +226,8 @@ final class FutureReplica {
         }
     }
 
-    /// The copy is durable up to its end.
+    /// Continues after the copy has been synced to its end: copies the remaining records, or swaps the logs if none
+    /// remain.
     private func reached() throws(LogError) {
         let source = partition.log
         guard state == .copying else {
@@ -238,7 +242,7 @@ final class FutureReplica {
         }
         let missing = try source.bytes(from: next, upTo: source.logEndOffset)
         guard missing <= Int64(Self.pieceMax) else { return step() }
-        // From here on nothing is appended to the partition. What is missing was written just now.
+        // Appends are blocked from here on. The remaining records were written recently, so they are read on the loop.
         state = .closing
         partition.freeze()
         while next < source.logEndOffset {
@@ -249,7 +253,7 @@ final class FutureReplica {
             }
             _ = try log.append(replicated: bytes, now: loop.wallTime)
         }
-        // The leader's part may lack the last offsets, if nothing of our own follows.
+        // The leader's part may end before the local log end offset if no local records follow it.
         guard log.logEndOffset == source.logEndOffset else { return partition.endRenewal() }
         if source.isOnDisk { try log.makeFiles() }
         try approach()
@@ -257,7 +261,8 @@ final class FutureReplica {
 
     // MARK: Failures
 
-    /// What `body` reads of the partition's log; nil if it fails, which is not the new directory's fault.
+    /// Runs `body`, which accesses the source log, and returns nil if it fails. The failure is not attributed to the
+    /// target directory.
     private func fromSource<Read>(_ body: () throws(LogError) -> Read) -> Read? {
         do throws(LogError) {
             return try body()
@@ -271,14 +276,14 @@ final class FutureReplica {
     private func sourceFailed(_ error: LogError) {
         if error.isDamage { return waitForRepair(error) }
         partition.storageFailed(error)
-        // Not even another name: the old directory is full.
+        // The source directory is too full even for a rename. Retry later.
         guard error.isNoSpace else { return }
         state = .copying
         again(after: Self.retryPause)
     }
 
-    /// The bytes that came from the partition's log are not what was written: no disk is to blame for good. The
-    /// scrubber repairs them from another replica.
+    /// Retries later after reading corrupt data from the source log. Corruption does not take a directory offline. The
+    /// scrubber repairs the data from another replica.
     private func waitForRepair(_ error: LogError) {
         if !waitsForRepair {
             partition.shard.node.log.warn(
@@ -297,8 +302,8 @@ final class FutureReplica {
         partition.endMove()
     }
 
-    /// What fails here is the new directory's: the partition goes on in the old one. But for a batch that is damaged:
-    /// that came from the old one.
+    /// Runs `body` and attributes any failure to the target directory. The partition stays in the source directory. A
+    /// corrupt batch is the exception, because it came from the source log.
     private func attempt(_ body: () throws(LogError) -> Void) {
         do throws(LogError) {
             try body()
@@ -318,11 +323,12 @@ final class FutureReplica {
     }
 }
 
-/// The part of a log that is copied from its leader, because the replica's own has a hole in what was compacted.
+/// The part of a log that is fetched again from the leader because the local replica has a corrupt range in its
+/// compacted section.
 struct Renewal {
     let leader: BrokerID
     let epoch: LeaderEpoch
-    /// The high watermark: what lies above no replica has compacted.
+    /// The high watermark when the resync began. No replica has compacted records above it.
     let end: Offset
     let reader: ReplicaReader
 }

@@ -2,24 +2,26 @@ internal import LogStorage
 internal import Model
 internal import Ports
 
-/// Gathers the appends of a loop and makes them durable together: one request to a directory's flusher for all that a
-/// turn has written, and one sync of a partition at a time, for everything that was written while the one before ran.
+/// The group commit of one event loop, which batches the syncs of its partitions. Each loop iteration sends one request
+/// per log directory to that directory's flusher. A partition has at most one sync in flight, and its next sync covers
+/// everything that was appended in the meantime.
 ///
-/// No partition waits here for the sync of another (decision 0063). The flusher holds one commit of each at most.
+/// A partition never waits here for the sync of another partition (decision 0063). The flusher holds at most one commit
+/// per partition.
 final class GroupCommit {
-    /// Where a partition stands.
+    /// The sync state of a partition.
     enum Stage {
         case idle
-        /// For the end of the turn.
+        /// Queued for a sync that starts at the end of the current loop iteration.
         case listed
         case syncing
-        /// Written to since the sync that runs was asked for.
+        /// A sync is in flight, and more records were appended after it was requested.
         case syncingAndWritten
     }
 
-    /// By directory.
+    /// The partitions queued for a sync, by log directory.
     private var listed: [DirectoryID: [Partition]] = [:]
-    /// Checkpoints that are with the flusher of each directory.
+    /// The number of checkpoint syncs in flight, by log directory.
     private(set) var checkpointCounts: [DirectoryID: Int] = [:]
     private let loop: any Loop
     private let metrics: ShardMetrics
@@ -29,7 +31,7 @@ final class GroupCommit {
         self.metrics = metrics
     }
 
-    /// `partition` has records to sync; they go with the next group.
+    /// Queues `partition` so that its unsynced records are included in the next group.
     func add(_ partition: Partition) {
         switch partition.commitStage {
         case .listed, .syncingAndWritten: break
@@ -45,7 +47,7 @@ final class GroupCommit {
     private func begin(in directory: LogDirectoryHandle) {
         let written = listed.removeValue(forKey: directory.id) ?? []
         var group: [Asked] = []
-        // Who has moved away is listed in the other directory, if at all.
+        // Skip partitions that have moved. If they need a sync, they are queued under their new directory.
         for partition in written where partition.directory === directory {
             let ticket = partition.log.prepareFlush()
             partition.commitStage = ticket == nil ? .idle : .syncing
@@ -73,10 +75,10 @@ final class GroupCommit {
         settle(group, directory, failure)
     }
 
-    /// Tells the partitions of a group what came of their sync.
+    /// Reports the result of a sync to the partitions of a group.
     ///
-    /// A log that was deleted or moved while its names waited for the disk is not found: that says nothing of the
-    /// directory it lay in, nor of the others of the group, which ask again.
+    /// The sync fails with `notFound` if a log was deleted or moved while its directory entries were waiting to be
+    /// synced. This is not a failure of the log directory, so the other partitions of the group retry.
     private func settle(
         _ group: [Asked], _ directory: LogDirectoryHandle, _ failure: FileError?
     ) {
@@ -89,7 +91,8 @@ final class GroupCommit {
         }
     }
 
-    /// Makes everything of a log durable that a recovery would have to check. The flusher gathers those of a round.
+    /// Syncs everything in a log that recovery would otherwise have to validate. The flusher batches the checkpoints of
+    /// one round.
     func checkpoint(_ partition: Partition) {
         guard !partition.isOffline else { return }
         do throws(LogError) {
@@ -108,7 +111,7 @@ final class GroupCommit {
     }
 }
 
-/// What was asked of the disk for one partition.
+/// The sync request of one partition.
 private struct Asked {
     let partition: Partition
     let ticket: FlushTicket
@@ -120,7 +123,7 @@ private struct Asked {
         log = partition.log
     }
 
-    /// The log was deleted, or its replica has moved.
+    /// True if the log was deleted or its replica moved to another directory.
     var isLetGo: Bool { log.isClosed }
 
     func ended(_ failure: FileError?, in directory: LogDirectoryHandle) {
@@ -129,9 +132,9 @@ private struct Asked {
             return
         }
         log.flushCompleted(ticket)
-        // The replica may have moved to another directory meanwhile, with all its records durable there.
+        // The replica may have moved to another directory in the meantime. All its records are already durable there.
         guard partition.log === log else { return }
-        // Not the ticket's end: the log knows if a truncation came between.
+        // Use the log's durable offset rather than the ticket's, because the log may have been truncated since.
         partition.acknowledged(upTo: log.durableOffset)
     }
 }

@@ -2,27 +2,28 @@ internal import Bytes
 internal import LogStorage
 internal import Model
 
-/// The small batches that the leaders of a loop appended last: followers, and consumers who keep up, ask for them next,
-/// and get them without a look into the file. The oldest makes way, and is read from its file like any other.
+/// A cache of the small batches most recently appended by the leader replicas of one event loop. Followers and
+/// caught-up consumers fetch these batches next, and the cache serves them without a file read. The oldest batch is
+/// evicted first.
 struct NewestBatches {
-    /// With `bytesMax` a megabyte at most, however many partitions the loop has.
+    /// The number of cached batches. Together with `bytesMax`, this limits the cache to 1 MiB per loop.
     static let countMax = 256
     static let bytesMax = 4 << 10
 
-    /// What a partition remembers of its newest batch.
+    /// A partition's handle to its newest cached batch.
     struct Ticket {
         fileprivate let number: Int
         fileprivate let offsets: Range<Offset>
-        /// Under which it was appended. Within it the log is never cut.
+        /// The leader epoch of the append. The log is never truncated within one leader epoch.
         fileprivate let epoch: LeaderEpoch
     }
 
     private var ring = [SharedBytes](repeating: .empty, count: countMax)
     private var keptCount = 0
 
-    /// Nil for a batch that is too large.
+    /// Caches a batch and returns its ticket, or nil if the batch is too large.
     ///
-    /// - Parameter bytes: as they were written; a copy is kept, for they are part of a larger block.
+    /// - Parameter bytes: The batch as written to the log. It is copied because it is a slice of a larger buffer.
     mutating func keep(
         _ bytes: SharedBytes, _ offsets: Range<Offset>, epoch: LeaderEpoch
     ) -> Ticket? {
@@ -32,7 +33,7 @@ struct NewestBatches {
         return Ticket(number: keptCount, offsets: offsets, epoch: epoch)
     }
 
-    /// The batch, if it is still here and is what `slice` holds, read by a leader of `epoch`.
+    /// Returns the batch if it is still cached, was appended in leader epoch `epoch`, and matches `slice` exactly.
     func bytes(_ ticket: Ticket?, ifAllOf slice: LogSlice, in epoch: LeaderEpoch) -> SharedBytes? {
         guard let ticket, keptCount - ticket.number <= Self.countMax, ticket.epoch == epoch,
             slice.start.offset == ticket.offsets.lowerBound, slice.end == ticket.offsets.upperBound

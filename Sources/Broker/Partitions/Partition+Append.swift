@@ -7,16 +7,16 @@ internal import Records
 internal import Replication
 
 extension Partition {
-    /// What an append came to.
+    /// The result of an append.
     enum Appended {
         case refused(ProduceOutcome)
-        /// In the log; committed when the high watermark reaches `requiredOffset`.
+        /// The records are in the log. They are committed when the high watermark reaches `requiredOffset`.
         case appended(ProduceOutcome, requiredOffset: Offset)
-        /// Too large to be unpacked on this loop: to be checked elsewhere.
+        /// The batch is too large to decompress on the event loop and must be validated on a background thread.
         case isLarge
     }
 
-    /// A producer's records (`protocol.md` §12): validated, stamped and appended, not yet committed.
+    /// Validates a producer's records, assigns their offsets and appends them. Does not wait for them to be committed.
     func append(_ part: ProducePart, acknowledgement: Acknowledgement, version: Int16) -> Appended {
         shard.appendAllowance.work += AppendAllowance.workEach
         guard !isOffline, !directory.isOffline else {
@@ -33,7 +33,7 @@ extension Partition {
         guard part.isCoordinators || shard.descriptors.mayOpenFiles() else {
             return .refused(.failure(.kafkaStorageError, "the broker has too many files open"))
         }
-        // The producer asks again.
+        // The error is retriable, so the producer sends the batch again.
         guard !isHeld else { return .refused(.failure(.notLeaderOrFollower)) }
         if acknowledgement == .all, !leader.hasEnoughInSync {
             return .refused(
@@ -49,7 +49,7 @@ extension Partition {
                 validated = try checked.get()
             } else {
                 var rules = settings.validation(produceVersion: version)
-                // A coordinator's batch is not compressed, and must be appended in this turn of the loop.
+                // A coordinator's batch is uncompressed and must be appended in this loop iteration.
                 if !part.isCoordinators {
                     rules.unpackedMax = min(rules.unpackedMax, LargeBatches.unpackedMin)
                 }
@@ -69,7 +69,7 @@ extension Partition {
         }
         guard part.isCoordinators || !validated.batch.header.isTransactional || part.wish != nil
         else {
-            // Nobody could end it.
+            // No coordinator could ever commit or abort this transaction.
             return .refused(.failure(.invalidTxnState, "a transaction has a producer id"))
         }
         return append(
@@ -77,13 +77,13 @@ extension Partition {
             origin: part.isCoordinators ? .coordinator : .client, mustStartAtZero: part.mustBeKnown)
     }
 
-    /// The end of a transaction. A group's coordinator learns of it in the same turn; one that is still reading
-    /// the log would miss it.
+    /// Appends a transaction marker and notifies the partition's group coordinator in the same loop iteration. The
+    /// marker is rejected while that coordinator is loading, because the coordinator would miss it.
     private func append(_ end: TransactionEnd, epoch: LeaderEpoch) -> Appended {
         guard name.topic != InternalTopics.offsets || isCoordinated else {
             return .refused(.failure(.notLeaderOrFollower))
         }
-        // Said again after the next transaction has begun, it must not end that (KIP-1228).
+        // A retried marker must not end the producer's next transaction if that has already begun (KIP-1228).
         if end.hasOwnEpoch,
             log.producers?.hasOpenTransaction(end.producerID, epoch: end.producerEpoch) == true
         {
@@ -107,7 +107,7 @@ extension Partition {
         return appended
     }
 
-    /// Whether the coordinator of the groups that live here serves.
+    /// True if this partition's coordinator has loaded and accepts requests.
     private var isCoordinated: Bool { coordinator.map { $0.refusal == nil } ?? false }
 
     private func append(
@@ -147,8 +147,8 @@ extension Partition {
         fetchWatches.fireFollowers()
     }
 
-    /// A failed append: a full disk is waited for, a broken one takes the directory offline, the rest is the
-    /// batch's.
+    /// Maps an append error to a produce result. A full disk blocks writes until space is freed, and other storage
+    /// errors take the log directory offline. The remaining errors reject only the batch.
     private func failed(_ error: LogError) -> ProduceOutcome {
         switch error {
         case .batchTooLarge: return .failure(.recordListTooLarge, error.description)
@@ -162,13 +162,13 @@ extension Partition {
         }
     }
 
-    /// Records a follower fetched. Returns false if they do not continue its log: fetch anew.
+    /// Appends records that this follower fetched from the leader. Throws if they do not continue the log.
     func appendFetched(_ records: SharedBytes) throws(LogError) {
         guard !records.isEmpty, !isFrozen else { return }
         guard !directory.isFull else { throw directory.noSpace }
         defer {
-            // A disk that became full on the way may have taken the first of several segments; or nothing of the batch
-            // in which the log begins, at whose base it ends then.
+            // If the disk filled up during the append, only the first of several segments may have been written. If the
+            // batch that contains the log start offset was not written, the log now ends at that batch's base offset.
             if let follower, log.logEndOffset < follower.logEnd {
                 self.follower?.truncated(to: log.logEndOffset)
             } else {
@@ -178,12 +178,12 @@ extension Partition {
         }
         _ = try log.append(replicated: records, now: shard.loop.wallTime)
         shard.metrics.replicatedIn(bytes: records.count)
-        // Consumers wait for the high watermark only, and nobody fetches from a follower.
+        // No fetch needs waking: consumers wait only for the high watermark, and followers fetch from the leader.
     }
 }
 
 extension ProduceOutcome {
-    /// The producer's mistake, with the records it lies in (KIP-467).
+    /// Creates the result for a batch that failed validation, including the per-record errors (KIP-467).
     init(_ error: BatchRejection) {
         self.init()
         self.error = error.errorCode

@@ -5,7 +5,8 @@ internal import Replication
 internal import Telemetry
 
 extension Partition {
-    /// The leader's history parts from ours: cut the log where both may still agree (KIP-595).
+    /// Truncates the log to the last offset at which it may still match the leader's, after the leader reported a
+    /// diverging epoch (KIP-595).
     func truncate(divergingEpoch: LeaderEpoch, leaderEnd: Offset) throws(LogError) {
         guard let follower, !isFrozen else { return }
         let own = log.endOffset(of: divergingEpoch)
@@ -14,7 +15,7 @@ extension Partition {
             ownEnd: own.offset)
         let target = max(point, log.logStartOffset)
         if target < follower.highWatermark {
-            // Only an unclean election makes a committed record differ. It must not pass in silence.
+            // Committed records diverge only after an unclean leader election. Log the data loss as an error.
             shard.node.log.error(
                 "truncatedBelowHighWatermark",
                 [
@@ -32,13 +33,14 @@ extension Partition {
         forgetHolesAtEnd()
         self.follower?.truncated(to: log.logEndOffset)
         future?.sourceChanged()
-        // Before the lower recovery point is on the disk nothing may be appended.
+        // Appends are blocked until the lowered recovery point has been checkpointed.
         if log.isRecoveryPointLowered { shard.cluster?.run { $0.checkpointsWanted?() } }
         syncIfNeeded()
         shard.fetchAgain(self)
     }
 
-    /// The leader no longer has what follows our end.
+    /// Restarts the log at `offset`, the leader's log start offset, because the leader no longer has the records that
+    /// this follower needs next.
     func restart(at offset: Offset) throws(LogError) {
         guard !isFrozen else { return }
         shard.node.log.warn(
@@ -53,14 +55,14 @@ extension Partition {
             future?.sourceChanged()
         } else {
             try log.advanceLogStart(to: offset)
-            // What the leader has given up was committed.
+            // Records that the leader has deleted were committed, so the high watermark may advance.
             if follower?.logStartAdvanced(to: offset) == true { highWatermarkMoved() }
         }
         fetchWatches.noteChange()
         syncIfNeeded()
     }
 
-    /// What a fetch answer tells of the leader's state.
+    /// Applies the high watermark and log start offset from the leader's fetch response.
     func leaderToldHighWatermark(_ told: Offset, logStart: Offset) {
         if follower?.leaderHighWatermark(told) == true { highWatermarkMoved() }
         guard logStart > log.logStartOffset, logStart <= highWatermark else { return }

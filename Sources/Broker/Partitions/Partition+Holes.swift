@@ -2,19 +2,21 @@ internal import LogStorage
 internal import Model
 internal import Replication
 
-/// Records that are damaged on this disk: nobody is sent them.
+/// A range of offsets whose records are corrupt on this replica's disk. These records are never served.
 struct Hole: Equatable {
     let from: Offset
-    /// The first offset behind it.
+    /// The first offset after the range.
     let to: Offset
-    /// Nobody fills it: no other replica has the records, or something is in the way until the next round.
+    /// True if no repair is in progress: no other replica has the records, or the repair is blocked until the next
+    /// scrub round.
     var isLeft = false
-    /// A reader has met it, or it may be filled after all, and the scrubber has not looked at it yet.
+    /// True if the range is waiting for the scrubber, because a read hit it or a repair may have become possible.
     var isSuspected = false
 }
 
 extension Partition {
-    /// Damage was found. What was left before stays so until it is filled, or looked at again.
+    /// Records a corrupt range. A known range that could not be repaired keeps that state unless `hole` requests a
+    /// re-examination.
     func holeFound(_ hole: Hole) {
         if let known = holes.firstIndex(where: { $0.from == hole.from }) {
             guard hole.isSuspected, holes[known].isLeft else { return }
@@ -25,12 +27,12 @@ extension Partition {
         fetchWatches.noteChange()
     }
 
-    /// Somebody else leads, or a replica is back: what nobody could fill may be had now.
+    /// Has the scrubber retry the unrepaired ranges. Called when the leader changes or a replica comes back.
     func lookAgainAtHoles() {
         for hole in holes where hole.isLeft { shard.damageRead(in: key, hole.from..<hole.to) }
     }
 
-    /// A replica that is not in the ISR does not come back into it before it is whole.
+    /// True while a replica outside the ISR is being repaired. It must not rejoin the ISR until the repair ends.
     var isBeingFilled: Bool {
         guard !holes.isEmpty, holes.contains(where: { !$0.isLeft && !$0.isSuspected })
         else { return false }
@@ -39,23 +41,24 @@ extension Partition {
 
     func holeFilled(at offset: Offset) { holes.removeAll { $0.from == offset } }
 
-    /// No replica could help.
+    /// Marks the range that starts at `offset` as unrepaired because no replica could supply its records.
     func holeIsLeft(at offset: Offset) {
         for index in holes.indices where holes[index].from == offset { holes[index].isLeft = true }
     }
 
-    /// What was to fill them all came to nothing.
+    /// Marks all ranges as unrepaired after a resync from the leader was abandoned.
     func holesAreLeft() { for index in holes.indices { holes[index].isLeft = true } }
 
-    /// The scrubber has looked at `range`, or it is the log's no more.
+    /// Removes the suspected ranges in `range` once the scrubber has checked it or it is no longer part of the log.
     func suspicionEnded(in range: Range<Offset>) {
         holes.removeAll { $0.isSuspected && range.contains($0.from) }
     }
 
-    /// The log was cut: what is written there from now on is whole.
+    /// Removes the corrupt ranges that extend past the log end offset after a truncation.
     func forgetHolesAtEnd() { holes.removeAll { $0.to > log.logEndOffset } }
 
-    /// What a reader meets first of a log with holes: it asks again while one is filled, and is told if it cannot be.
+    /// Returns the first corrupt range that a read from `offset` would hit. The read fails with a retriable error
+    /// during a repair, and with CORRUPT_MESSAGE if the range cannot be repaired.
     func hole(from offset: Offset) -> Hole? {
         guard !holes.isEmpty, offset >= log.logStartOffset else { return nil }
         return holes.filter { $0.to > offset }.min { $0.from < $1.from }

@@ -5,9 +5,9 @@ internal import Ports
 internal import Replication
 internal import Telemetry
 
-/// Moving a replica between the directories of the node.
+/// Moves a replica between the log directories of this broker.
 extension Partition {
-    /// Nothing is appended until `thaw`.
+    /// Blocks appends until `thaw` is called.
     func freeze() {
         isFrozen = true
         shard.fetchAgain(self)
@@ -19,30 +19,30 @@ extension Partition {
         shard.fetchAgain(self)
     }
 
-    /// Begins to move into `target`, or goes on with what an earlier process has copied there; another move under way
-    /// ends. Moving to where it is ends a move.
+    /// Starts moving the replica to `target`, or resumes from the log that was `copied` before a restart. Cancels a
+    /// move to any other directory. If `target` is the current directory, the call only cancels.
     func move(to target: LogDirectoryHandle, resuming copied: PartitionLog? = nil) {
         if let future, future.directory === target { return }
         let wasRenewed = future?.renewal != nil
         endMove()
         defer { if wasRenewed { lookAgainAtHoles() } }
         guard target !== directory else {
-            // A copy that was to fill a hole: it begins anew if there still is one.
+            // This copy belonged to a resync from the leader. A new resync starts if the log is still corrupt.
             if let copied { shard.remove(copied, of: self, in: target, after: .zero) }
             return
         }
         copy(into: target, resuming: copied)
     }
 
-    /// Copies the log anew, from the leader as far as it may be compacted: its batches in the hole alone could bring
-    /// back what is deleted, for each replica compacts for itself. A replica that is on its way into another directory
-    /// has the copy there. False if that cannot be done now.
+    /// Rebuilds the log, fetching the section that may have been compacted from the leader. Fetching only the corrupt
+    /// range could resurrect deleted keys, because each replica compacts independently. If the replica is being moved,
+    /// the new log is built in the target directory. Returns false if the resync cannot start now.
     func renew() -> Bool {
         if future?.renewal != nil { return true }
         let target = future?.directory ?? directory
         guard case .follower(let leader) = role, hasRoomForCopy(in: target) else { return false }
         endMove()
-        // The checkpoint file must not say of the copy what was true of this log.
+        // The cleaner checkpoint of this log must not be applied to the copy.
         log.forgetCompactions()
         shard.cluster?.run { $0.checkpointsWanted?() }
         copy(
@@ -53,14 +53,15 @@ extension Partition {
         return future != nil
     }
 
-    /// The log cannot be copied anew: the replica goes on with what it has, also on its way.
+    /// Abandons a resync. The replica keeps its current log, and a move to another directory starts again from that
+    /// log.
     func endRenewal() {
         guard let target = future?.directory else { return }
         endMove()
         move(to: target)
     }
 
-    /// Whether a copy of the log would leave as much room beside it as it takes.
+    /// Returns true if `target` has at least twice the log's size in free space.
     private func hasRoomForCopy(in target: LogDirectoryHandle) -> Bool {
         do throws(FileError) {
             let free = try shard.node.world.fileSystem.freeBytes(at: target.path)
@@ -91,22 +92,23 @@ extension Partition {
         }
     }
 
-    /// The log is compacted, or was.
+    /// True if the log is compacted now or was compacted earlier, so its offsets may have gaps.
     var mayHaveGaps: Bool { settings.cleaning != nil || log.cleanedUpTo > log.logStartOffset }
 
-    /// What an earlier process has copied, if it still fits.
+    /// Prepares a copy left by a previous run for reuse. Empties the copy if it may no longer match the log.
     private func resumed(_ copy: PartitionLog) throws(LogError) -> PartitionLog {
         copy.configuration = settings.log
         try copy.unmarkCopy()
-        // The log may have been compacted while nothing went into the copy.
+        // The log may have been compacted while the copy was not being updated.
         if mayHaveGaps || !begins(with: copy) {
             try copy.truncateFully(andStartAt: log.logStartOffset, now: shard.loop.wallTime)
         }
         return copy
     }
 
-    /// Whether the log has all that the copy has, from its own start on. A power loss leaves of each what it pleases,
-    /// and may undo a truncation; but logs that agree in the epoch of a record agree up to there (KIP-101).
+    /// Returns true if the copy is a prefix of the log from the log start offset on. A power loss can drop different
+    /// data from each and can undo a truncation. Two logs that have the same leader epoch at an offset are identical up
+    /// to that offset (KIP-101).
     private func begins(with copy: PartitionLog) -> Bool {
         guard let epoch = copy.latestEpoch, copy.logStartOffset <= log.logStartOffset else {
             return false
@@ -121,13 +123,12 @@ extension Partition {
             name, topicID: key.topicID, in: target.path(ofFuture: name, id),
             configuration: settings.log, on: shard.node.world.fileSystem, now: shard.loop.wallTime)
         try copy.truncateFully(andStartAt: log.logStartOffset, now: shard.loop.wallTime)
-        // The directory is what tells a restart to go on.
+        // Create the directory now, because a restart resumes the move only if it finds that directory.
         if log.isOnDisk { try copy.makeFiles() }
         return copy
     }
 
-    /// Ends a move without its result; what was copied, which nobody reads, is removed at once, where its directory
-    /// works.
+    /// Cancels a move. The partial copy has no readers, so it is deleted immediately unless its directory is offline.
     func endMove() {
         guard let ended = future else { return }
         future = nil
@@ -139,7 +140,8 @@ extension Partition {
         shard.remove(ended.log, of: self, in: ended.directory, after: .zero)
     }
 
-    /// Notes on the disk that the log goes into `target`, until the controller knows. Blocks on the disk.
+    /// Writes a marker file recording that the log is moving to `target`. The marker stays until the controller has
+    /// recorded the new directory. Blocks on disk I/O.
     func noteMove(to target: LogDirectoryHandle) throws(LogError) {
         guard target !== directory, log.isOnDisk, shard.image.metadataVersion.hasDirectories else {
             return
@@ -150,18 +152,18 @@ extension Partition {
             shard.moveMarks.append(mark)
         } catch {
             guard error.kind == .noSpace else { throw .file(error) }
-            // Who moves away from a full disk must not be held there.
+            // A full disk must not prevent a replica from moving off it.
             shard.node.log.warn("moveNotNoted", ["partition": name, "cause": error])
         }
     }
 
-    /// The copy, complete and durable, takes the place of the log, which has made way for it. Blocks on the disks for a
-    /// moment. If the new directory does not let it, the log comes back.
+    /// Replaces the current log, which has already been renamed, with the complete and durable copy. Blocks briefly on
+    /// disk I/O. Restores the old log if the copy cannot be renamed or opened.
     ///
-    /// The old log goes first: should the process end between the two renames, the copy without a log beside it is
-    /// taken for the log at the next start.
+    /// The old log is renamed first. If the process crashes between the two renames, the next startup finds a future
+    /// log without a current log and promotes it.
     ///
-    /// - Parameter path: where the old log's files lie now, if it has any.
+    /// - Parameter path: The path of the renamed old log, or nil if it has no files.
     func exchange(for moved: FutureReplica, leaving path: String?) throws(LogError) {
         let (old, oldDirectory, new) = (log, directory, moved.directory)
         precondition(
@@ -189,7 +191,7 @@ extension Partition {
             "replicaMoved", ["partition": name, "from": oldDirectory.path, "to": new.path])
     }
 
-    /// Gives the copy the log's name, and opens it under that.
+    /// Renames the copy to the partition's directory name and reopens it there.
     private func openInPlace(_ moved: FutureReplica) throws(LogError) -> PartitionLog {
         let (fileSystem, new) = (shard.node.world.fileSystem, moved.directory)
         let target = new.path(of: name)
@@ -216,7 +218,7 @@ extension Partition {
         return opened
     }
 
-    /// The log goes on where it was. The copy must not keep its name: a start would find two logs.
+    /// Rolls back a failed swap. The copy gets its future name back, or the next startup would find two current logs.
     private func comeBack(from path: String?, instead moved: FutureReplica) {
         let (fileSystem, target) = (shard.node.world.fileSystem, moved.directory.path(of: name))
         do throws(FileError) {
@@ -234,7 +236,7 @@ extension Partition {
         }
     }
 
-    /// Goes on with `opened`, which holds what the log held.
+    /// Switches the partition to `opened`, which contains the same records as the previous log.
     private func install(_ opened: PartitionLog, in new: LogDirectoryHandle) {
         let isFollowing = follower != nil
         if isFollowing { shard.followingEnded(self) }

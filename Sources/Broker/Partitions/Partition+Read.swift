@@ -9,12 +9,12 @@ internal import Records
 internal import Replication
 
 extension Partition {
-    /// Records runs up to this size are copied into the answer: one write carries many of them, while each
-    /// file piece costs a system call of its own.
+    /// The largest run of records, in bytes, that is copied into the response. One socket write sends many copied runs,
+    /// whereas each file region costs its own system call.
     private static let copiedRunMax = 16 << 10
 
-    /// The leader-epoch checks of every client request (KIP-320); nil if the request may go on. Without a `reader`
-    /// only the leader answers.
+    /// Checks a request's leader epoch (KIP-320) and this replica's role. Returns the error result, or nil if the
+    /// request may proceed. If `reader` is nil, only the leader accepts the request.
     func refusal(
         currentLeaderEpoch: LeaderEpoch, to reader: FetchReader? = nil
     ) -> FetchAnswer? {
@@ -31,13 +31,13 @@ extension Partition {
         return nil
     }
 
-    /// Whether the present role allows `reader` to be served; none is served by leaders only.
+    /// Returns true if the replica's current role allows it to serve `reader`. A nil reader requires the leader.
     func serves(_ reader: FetchReader?) -> Bool {
         leader != nil || (follower != nil && reader.map(mayFollow(for:)) == true)
     }
 
-    /// Whether a follower may serve it: the leader, which repairs its log, a tool that compares replicas, and consumers
-    /// where they are sent to near ones (KIP-392).
+    /// Returns true if a follower may serve `reader`. A follower serves the leader when that repairs its log, tools
+    /// that compare replicas, and consumers if fetching from followers is enabled (KIP-392).
     private func mayFollow(for reader: FetchReader) -> Bool {
         switch reader {
         case .follower(let id, _): return id == assigned.leader
@@ -47,8 +47,8 @@ extension Partition {
         }
     }
 
-    /// Present if the reader's next fetch, if nothing happens, need not look at this partition: it has all that it may
-    /// see and is refused nothing; a follower is in sync, and its promise is counted.
+    /// Returns a value if the reader's next fetch can skip this partition as long as it does not change. The reader
+    /// must be caught up and have received no error. A follower must also be in the ISR with its fetch offset recorded.
     func settled(
         after answer: FetchAnswer, to target: FetchTarget, of reader: FetchReader
     ) -> Settled? {
@@ -63,7 +63,8 @@ extension Partition {
         return Settled(partition: key, changeCount: fetchWatches.changeCount)
     }
 
-    /// A follower's fetch is its acknowledgement of everything below its fetch offset. Nil if it counts.
+    /// Records a follower's fetch as its acknowledgement of all offsets below the fetch offset. Returns an error result
+    /// if the fetch is rejected, otherwise nil.
     func acknowledge(
         fetch target: FetchTarget, by follower: BrokerID, brokerEpoch: BrokerEpoch
     ) -> FetchAnswer? {
@@ -85,7 +86,7 @@ extension Partition {
             if moved { highWatermarkMoved() }
             return nil
         case .unknownReplica:
-            // One that tells the right epoch may know of an assignment that this leader has not heard of yet.
+            // A follower with the current leader epoch may know of a reassignment that this leader has not applied yet.
             return .failure(
                 target.currentLeaderEpoch == .none ? .notLeaderOrFollower : .unknownLeaderEpoch)
         case .staleBroker:
@@ -93,19 +94,19 @@ extension Partition {
         }
     }
 
-    /// Reads for a fetch.
+    /// Reads this partition's records for a fetch request.
     ///
     /// - Parameters:
-    ///   - limit: bytes that may still go into the answer.
-    ///   - takesOversized: whether the first batch is taken even if it exceeds `limit` (KIP-74).
-    ///   - isArrival: true when the request has just come, false when it was woken.
+    ///   - limit: The number of bytes still available in the response.
+    ///   - takesOversized: True if the first batch is returned even when it exceeds `limit` (KIP-74).
+    ///   - isArrival: True for the request's first read, false for a read after it has waited.
     func read(
         _ target: FetchTarget, for reader: FetchReader, limit: Int, takesOversized: Bool,
         isArrival: Bool
     ) -> FetchAnswer {
         let refusal = refusal(currentLeaderEpoch: target.currentLeaderEpoch, to: reader)
         if let refusal { return refusal }
-        // A follower that is behind cannot tell a consumer's past from a false one: the leader can.
+        // Only the leader checks consumers for divergence. A lagging follower cannot tell divergence from its own lag.
         if target.lastFetchedEpoch != .none, leader != nil || reader.isFollower,
             let answer = divergence(from: target)
         {
@@ -152,14 +153,15 @@ extension Partition {
                 shard.node.leaderQuota.copied(slice.count, at: shard.loop.now)
             }
             if case .consumer(readCommitted: true, _) = reader {
-                // Of what is sent: there may be many in the rest of the log.
+                // List only the aborted transactions in the returned range. The rest of the log may contain many more.
                 answer.abortedTransactions = try log.abortedTransactions(
                     from: target.fetchOffset, to: slice.end
                 ).map { .init(producerID: $0.producerID, firstOffset: $0.firstOffset) }
             }
             return answer
         } catch {
-            // With an error nothing else is told: a position out of range may be another log's.
+            // Return only the error code, without offsets: an out-of-range offset may be valid in another replica's
+            // log.
             let code = errorCode(reading: error)
             return .failure(
                 code == .offsetOutOfRange && mayBeReplaced(for: reader, at: target.fetchOffset)
@@ -167,8 +169,9 @@ extension Partition {
         }
     }
 
-    /// A leader that was stopped may lack what its successor has: a consumer that heard of a position out of range
-    /// would begin anew, or leave records out.
+    /// Returns true if this leader may have been replaced without knowing it, for example during a process pause. It
+    /// may lack records that its successor has. OFFSET_OUT_OF_RANGE would then make the consumer reset its position and
+    /// reread or skip records.
     private func mayBeReplaced(for reader: FetchReader, at offset: Offset) -> Bool {
         guard case .consumer = reader, leader != nil else { return false }
         // Records below the log start were deleted, whichever replica leads. A slow controller must not hide that.
@@ -176,7 +179,7 @@ extension Partition {
         return !shard.node.lease.isHeld(at: shard.loop.clock)
     }
 
-    /// The follower in the consumer's rack that it shall read from, if this leader is not there itself
+    /// Returns the preferred read replica: a follower in the consumer's rack, if this leader is in another rack
     /// (KIP-392).
     private func nearReplica(for reader: FetchReader, from offset: Offset) -> BrokerID? {
         guard case .consumer(_, let place?) = reader, let leader, !place.rack.isEmpty,
@@ -190,7 +193,8 @@ extension Partition {
         }
     }
 
-    /// Nil where there is damage: the reader asks again when it was looked at.
+    /// Returns the response pieces for `slice`, or nil if it is corrupt. The client retries while the scrubber checks
+    /// it.
     func pieces(of slice: LogSlice) throws(LogError) -> [OutgoingPiece]? {
         guard !slice.isEmpty else { return [] }
         guard slice.count > Self.copiedRunMax || shard.mayCopy(slice.count) else {
@@ -209,8 +213,8 @@ extension Partition {
         return [.bytes(bytes)]
     }
 
-    /// Looks at the checksums of batches before they are sent, where they pass through this process: that is what has
-    /// to come from the disk. Damage has the segment scrubbed at once.
+    /// Returns a check that verifies batch CRCs before sending. It applies to the data that passes through this
+    /// process, which is the data that has to be read from disk. A failed check has the segment scrubbed immediately.
     private func check(from start: Offset) -> PieceCheck {
         let (shard, key) = (LoopBound(shard, on: shard.loop), key)
         return PieceCheck { bytes in
@@ -232,7 +236,8 @@ extension Partition {
         }
     }
 
-    /// Where the histories part, if the asker's last epoch does not end where ours does (KIP-595).
+    /// Returns a result with the diverging epoch if the fetcher's last fetched epoch and offset do not match this log
+    /// (KIP-595).
     private func divergence(from target: FetchTarget) -> FetchAnswer? {
         let own = log.endOffset(of: target.lastFetchedEpoch)
         guard own.offset != .none, own.epoch != .none else {
@@ -248,7 +253,7 @@ extension Partition {
         return answer
     }
 
-    /// What a reader is told of an error. A damaged batch is no reason to take the directory offline.
+    /// Maps a read error to an error code. A corrupt batch does not take the log directory offline.
     func errorCode(reading error: LogError) -> ErrorCode {
         switch error {
         case .offsetOutOfRange: return .offsetOutOfRange

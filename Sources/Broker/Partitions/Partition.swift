@@ -5,12 +5,13 @@ internal import Ports
 internal import Replication
 internal import Telemetry
 
-/// One replica hosted here: its log, its role, and what waits for it. Lives on one loop, with its log.
+/// A partition replica hosted on this broker, with its log, its role and its waiting requests. It corresponds to
+/// Kafka's `Partition` and is confined to one event loop.
 ///
-/// It performs what the minds `LeaderReplica` and `FollowerReplica` decide: appends, reads, truncations,
-/// and wakes what waits. Syncs are gathered by the shard's `GroupCommit`.
+/// The `LeaderReplica` and `FollowerReplica` state machines make the replication decisions. This class performs the
+/// appends, reads and truncations, and completes waiting requests. The shard's `GroupCommit` batches the syncs.
 final class Partition {
-    /// The replica's part in the present leadership.
+    /// The replica's role in the current leader epoch.
     enum RoleKind: Equatable {
         case leader
         case follower(of: BrokerID)
@@ -22,22 +23,22 @@ final class Partition {
     let name: TopicPartition
     private(set) var log: PartitionLog
     private(set) var directory: LogDirectoryHandle
-    /// The copy of the log on its way into another directory.
+    /// The future replica, while the log is being copied to another log directory.
     var future: FutureReplica?
-    /// The log is about to be exchanged: nothing is appended.
+    /// True while appends are blocked because the future log is about to replace the current log.
     var isFrozen = false
     unowned let shard: Shard
     var settings: TopicSettings
     /// The state last applied from the metadata.
     private(set) var assigned: AssignedState
 
-    /// Present in the leader's role only.
+    /// The leader state machine, or nil if this replica is not the leader.
     var leader: LeaderReplica?
-    /// Present in a follower's role only.
+    /// The follower state machine, or nil if this replica is not a follower.
     var follower: FollowerReplica?
-    /// Present after an append of a few records, in the leader's role.
+    /// The cache ticket of the last batch appended as leader, if that batch was small enough to cache.
     var newest: NewestBatches.Ticket?
-    /// Kept while the replica has no role.
+    /// The high watermark while the replica is neither leader nor follower.
     private var idleHighWatermark: Offset
 
     var produceWaiters: [ProduceWaiter] = []
@@ -47,19 +48,19 @@ final class Partition {
     var uncommittedAckEnd = Offset.zero
     /// Reads that wait for the high watermark to reach an offset.
     var readBarriers: [(offset: Offset, barrier: ReadBarrier)] = []
-    /// Present where the partition is led and stores what a coordinator knows.
+    /// The coordinator that stores its state in this partition. Set only on the leader.
     weak var coordinator: (any Coordinator)?
-    /// The share groups that consume it, while it is led here.
+    /// The share partitions of the share groups that consume this partition while this replica is the leader.
     var sharers: [SharedPartition] = []
-    /// The group commit's to change.
+    /// The partition's sync state, managed by `GroupCommit`.
     var commitStage = GroupCommit.Stage.idle
-    /// A sync after `flush.ms` is on its way.
+    /// True while the `flush.ms` timer is scheduled.
     private var isFlushArmed = false
-    /// Damage that was found in this log and is not repaired.
+    /// The corrupt ranges found in this log that have not been repaired.
     var holes: [Hole] = []
-    /// Under way while a leader with a hole looks for somebody to lead in its place.
+    /// The leadership transfer in progress, if this leader has a corrupt range and is looking for a successor.
     var handover: LeadershipHandover?
-    /// The directory failed: reads and writes answer KAFKA_STORAGE_ERROR.
+    /// True after the log directory has failed. Reads and writes then return KAFKA_STORAGE_ERROR.
     private(set) var isOffline = false
 
     init(
@@ -77,14 +78,14 @@ final class Partition {
         log.highWatermarkAdvanced(to: idleHighWatermark)
     }
 
-    /// Another log, with the same records, takes the place of this one.
+    /// Replaces the log with another one that contains the same records.
     func replaceLog(_ log: PartitionLog, in directory: LogDirectoryHandle) {
         self.log = log
         self.directory = directory
     }
 
-    /// Nothing may be appended for a moment: until a checkpoint is written after a truncation, or the log has
-    /// moved.
+    /// True while appends are temporarily blocked: after a truncation until the checkpoint is written, or during a log
+    /// swap.
     var isHeld: Bool { isFrozen || log.isRecoveryPointLowered }
 
     var role: RoleKind {
@@ -97,7 +98,7 @@ final class Partition {
         leader?.highWatermark ?? follower?.highWatermark ?? idleHighWatermark
     }
 
-    /// What a consumer may read up to.
+    /// Returns the offset up to which `reader` may read, exclusive.
     func readableEnd(for reader: FetchReader) -> Offset {
         switch reader {
         case .follower: log.logEndOffset
@@ -106,15 +107,16 @@ final class Partition {
         }
     }
 
-    /// Whom to ask instead, for an answer of NOT_LEADER_OR_FOLLOWER (KIP-951).
+    /// The leader hint for a NOT_LEADER_OR_FOLLOWER response (KIP-951).
     var currentLeader: FetchAnswer.Leader {
         FetchAnswer.Leader(id: assigned.leader, epoch: assigned.leaderEpoch)
     }
 
     // MARK: Roles
 
-    /// Takes up what the metadata says, or the controller's answer to an ISR change. Does nothing for a state that is
-    /// not newer, but that the answer did not tell the replica list, and who left counts until the metadata says so.
+    /// Applies partition state from the metadata or, if `isAnswer` is true, from an AlterPartition response. Ignores
+    /// older partition epochs. The current epoch is applied again only to complete a response: a response has no
+    /// replica list, and replicas removed from the ISR still count until the metadata confirms their removal.
     func apply(_ state: AssignedState, isAnswer: Bool = false) {
         let isTold =
             state.replicas == assigned.replicas && (isAnswer || leader?.leaving.isEmpty != false)
@@ -148,8 +150,8 @@ final class Partition {
         }
     }
 
-    /// A log with records of a newer leadership than the metadata knows of was led under metadata that has
-    /// been lost: it takes no part before the metadata has caught up.
+    /// Returns true if the log has a newer leader epoch than the metadata, which means that metadata was lost. The
+    /// replica must not lead until the metadata has caught up.
     private func isNewer(_ log: PartitionLog, than state: AssignedState) -> Bool {
         guard let latest = log.latestEpoch, latest > state.leaderEpoch else { return false }
         shard.node.log.error(
@@ -166,7 +168,7 @@ final class Partition {
             let moved =
                 leader?.stateChanged(state, isAnswer: isAnswer, now: shard.loop.now) ?? false
             if moved { highWatermarkMoved() }
-            // A change from elsewhere has overtaken what was asked: ask anew.
+            // Another state change has superseded the pending proposal, so propose it again.
             if let change = leader?.recoveryFinished() { shard.propose(change, for: self) }
             return
         }
@@ -175,7 +177,7 @@ final class Partition {
             stepDown()
             return
         }
-        // Whoever asks where the former epoch ended is answered right from the first moment (KIP-101).
+        // Record the epoch's start offset first, so that queries for the previous epoch's end are correct (KIP-101).
         do throws(LogError) {
             try log.beginEpoch(state.leaderEpoch)
         } catch {
@@ -183,7 +185,7 @@ final class Partition {
             storageFailed(error)
             return
         }
-        // A leader that stays truncates nothing: what producers wait for is committed under the new epoch.
+        // A re-elected leader does not truncate, so its waiting produce requests can commit in the new epoch.
         if leader == nil { stepDown() }
         leader = LeaderReplica(
             id: shard.nodeID, state: state, logEnd: log.logEndOffset, durableEnd: countedEnd,
@@ -211,7 +213,8 @@ final class Partition {
         shard.followingBegan(self)
     }
 
-    /// Leaves the present role; those who wait learn that this is no longer the leader.
+    /// Leaves the current role. Waiting produce requests fail with NOT_LEADER_OR_FOLLOWER, and waiting fetches are
+    /// woken.
     private func stepDown() {
         idleHighWatermark = highWatermark
         if leader != nil {
@@ -229,12 +232,12 @@ final class Partition {
         }
     }
 
-    /// The end of the log as far as it counts for acknowledgements.
+    /// The end offset that counts for acknowledgements: the durable end with `flush.before.ack`, otherwise the log end.
     var countedEnd: Offset {
         settings.flushBeforeAck ? log.keptEnd : log.logEndOffset
     }
 
-    /// The topic's settings changed. What they allow that was not allowed before counts after `useNewSettings`.
+    /// Applies a topic configuration change. Relaxed settings take effect only after `useNewSettings`.
     func apply(_ settings: TopicSettings) {
         self.settings = settings
         log.configuration = settings.log
@@ -245,26 +248,29 @@ final class Partition {
         if leader?.minInSyncChanged(to: settings.minInSync) == true { highWatermarkMoved() }
     }
 
-    /// The partition's own state is as new as its settings. Before, they must not commit anything: a leader that was
-    /// cut off hears of a lower minimum and of its successor at the same time.
+    /// Applies relaxed settings once the partition state is as recent as they are. Applied earlier, they could commit
+    /// records wrongly: a leader that was cut off may receive a lower `min.insync.replicas` and its successor's
+    /// election in the same metadata update.
     func useNewSettings() {
         if leader?.minInSyncChanged(to: settings.minInSync) == true { highWatermarkMoved() }
-        // Whether an acknowledgement waits for the disk may be another answer now.
+        // `flush.before.ack` may have changed.
         if role != .idle { syncIfNeeded() }
     }
 
     // MARK: Progress
 
-    /// The log was cut, and that is not on the disk yet. A follower does not fetch on before: the high watermark that
-    /// it would hear of can reach the checkpoint file first, and vouch for old records that a power loss brings back.
+    /// True if a truncation has not been synced yet. A follower must not fetch until it is. Otherwise a newer high
+    /// watermark could be checkpointed first, and truncated records that reappear after a power loss would count as
+    /// committed.
     var awaitsCut: Bool { log.isCutUnsynced && settings.flushBeforeAck }
 
-    /// Whether a follower's log is on the disk as it stands, as far as its topic asks for that.
+    /// True if this follower may send its log end offset as its fetch offset: the log is as durable as the topic
+    /// requires.
     var mayPromiseEnd: Bool {
         follower.map { $0.acknowledgedEnd == $0.logEnd } == true && !awaitsCut
     }
 
-    /// Something below the log's end is not synced and must be before it counts.
+    /// Acknowledges the log end offset locally, after a sync if the topic requires one.
     func syncIfNeeded() {
         guard log.durableOffset < log.logEndOffset || awaitsCut else {
             acknowledged(upTo: log.logEndOffset)
@@ -278,7 +284,7 @@ final class Partition {
         }
     }
 
-    /// `flush.messages` and `flush.ms`, for a topic whose acknowledgements do not wait for the disk.
+    /// Applies `flush.messages` and `flush.ms` to a topic that does not sync before acknowledging.
     private func syncByPolicy() {
         guard log.logEndOffset - log.durableOffset < settings.flushMessages else {
             shard.groupCommit.add(self)
@@ -293,10 +299,10 @@ final class Partition {
         }
     }
 
-    /// The group commit made everything below `end` durable, or the topic does not ask for it.
+    /// Records that all offsets below `end` are durable locally, or that the topic does not require a sync.
     func acknowledged(upTo end: Offset) {
         if leader != nil {
-            // A truncation cannot lie between: a leader never truncates.
+            // A leader never truncates, so the log cannot have been truncated since the sync began.
             if leader?.acknowledgedBySelf(upTo: min(end, log.logEndOffset)) == true {
                 highWatermarkMoved()
             }
@@ -306,7 +312,7 @@ final class Partition {
         }
     }
 
-    /// The high watermark moved: answers producers and wakes readers.
+    /// Completes produce requests and wakes readers after the high watermark has advanced.
     func highWatermarkMoved() {
         let committed = highWatermark
         log.highWatermarkAdvanced(to: committed)
@@ -317,7 +323,7 @@ final class Partition {
         releaseReadBarriers(upTo: committed)
     }
 
-    /// Keeps the waiters in the order of what they wait for: a batch sent again waits for an earlier end.
+    /// Inserts a waiter in order of required offset. A retried batch may wait for a lower offset than earlier waiters.
     func wait(_ waiter: ProduceWaiter) {
         var place = produceWaiters.count
         while place > 0, produceWaiters[place - 1].requiredOffset > waiter.requiredOffset {
@@ -326,7 +332,8 @@ final class Partition {
         produceWaiters.insert(waiter, at: place)
     }
 
-    /// Lets go of waiters whose time was over: the high watermark may stand still for long.
+    /// Removes timed-out waiters from the front of the list, because the high watermark may not advance for a long
+    /// time.
     func dropExpiredWaiters() {
         produceWaiters.removeFirst(produceWaiters.prefix { $0.isDone }.count)
     }
@@ -351,13 +358,13 @@ final class Partition {
         releaseReadBarriers(upTo: Offset(.max))
     }
 
-    /// A full disk is waited for; after any other failure the log's directory cannot be trusted any more, and
-    /// the replica is offline until a restart.
+    /// Handles a storage error. A full disk blocks writes until space is freed. Any other error fails the log
+    /// directory, and the replica stays offline until the broker restarts.
     func storageFailed(_ error: LogError) {
         shard.storageFailed(error, in: self)
     }
 
-    /// What was written may not be on the disk, whatever the reason: not even a full disk is waited for.
+    /// Fails the log directory after any sync error, even a full disk, because written data may have been lost.
     func syncFailed(_ error: FileError, in directory: LogDirectoryHandle) {
         shard.failed(directory, .file(error), name)
     }
@@ -372,7 +379,7 @@ final class Partition {
         fetchWatches.fireAll()
     }
 
-    /// The topic is gone, or the replica was moved away.
+    /// Shuts the replica down because its topic was deleted or it was reassigned to another broker.
     func retire() {
         stepDown()
         endMove()

@@ -1,18 +1,18 @@
 internal import Model
 internal import Ports
 
-/// Asks partitions on all loops one question each and gathers the answers in the order asked, on the
-/// loop that asks.
+/// A scatter-gather helper that runs one query per partition on that partition's event loop. The results are returned
+/// in request order on the calling loop.
 enum PartitionQuery<Question: Sendable, Answer: Sendable> {
-    /// One question, with the partition it goes to; those without one are answered at once.
+    /// A query and its target partition. An item without a key gets its result from `unresolved` immediately.
     struct Item {
         let key: PartitionKey?
         let question: Question
     }
 
-    /// Runs `ask` on each partition's loop (nil: it is not hosted here) and `finish` here with all answers.
+    /// Runs `ask` on each partition's loop, then calls `finish` with all results on the calling loop.
     ///
-    /// - Parameter readsHighWatermark: true if `ask` must see the writes that were acknowledged before (`ReadBarrier`).
+    /// - Parameter readsHighWatermark: True if `ask` must see previously acknowledged writes (`ReadBarrier`).
     static func run(
         on home: Shard, _ items: [Item], readsHighWatermark: Bool = false,
         unresolved: (Question) -> Answer,

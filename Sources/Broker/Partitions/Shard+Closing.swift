@@ -3,18 +3,17 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// The last thing a shard does: it closes its logs.
+/// Closes the shard's logs as the last step of shutdown.
 ///
-/// What they write is synced together. Thousands of logs that wait for the disk one after the other take longer than
-/// a process is given to end.
+/// The logs are synced in groups. Syncing thousands of logs one at a time would exceed the process's shutdown timeout.
 extension Shard {
-    /// Logs that all loops together close between two syncs. Each keeps some four files open until then.
+    /// The number of logs that all loops together close per sync. Each log holds about four open files until that sync.
     private static let closedTogetherMax = 500
 
     private typealias Closed = (partition: Partition, ticket: FlushTicket)
 
-    /// Closes every log, then tells what the checkpoint files must say, and in which directories a log could not be
-    /// closed. Writing blocks the loop.
+    /// Closes every log, then calls `done` with the offsets to checkpoint and the directories in which a log failed to
+    /// close. The writes block the event loop.
     func closeLogs(_ done: @escaping (CloseGather.Offsets, Set<DirectoryID>) -> Void) {
         isClosed = true
         let highWatermarks = offsets(.highWatermark)
@@ -51,8 +50,8 @@ extension Shard {
         sync(closed) { [self] in close(left, failed: failed, then: done) }
     }
 
-    /// Syncs what was closed, in each directory by itself. One whose sync fails goes offline: it gets no mark of an
-    /// orderly stop, and its checkpoint files stay as they are.
+    /// Syncs the closed logs, with one request per directory. A directory whose sync fails goes offline. It gets no
+    /// clean shutdown marker, and its checkpoint files are not updated.
     private func sync(_ closed: [Closed], then done: @escaping () -> Void) {
         let groups = Dictionary(grouping: closed) { $0.partition.directory.id }
         var missing = groups.count

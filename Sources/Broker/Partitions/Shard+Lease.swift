@@ -2,15 +2,15 @@ internal import Model
 internal import Ports
 internal import Replication
 
-/// The lease (`LeadershipLease`) lapses for a moment when the machine or the quorum's disks stall, or a controller is
-/// replaced. Whoever needs it waits a little, for clients tell their users of the error that another answer would be,
-/// or write their records again.
+/// Waits for the broker's `LeadershipLease`. The lease expires briefly when the machine or the quorum's disks stall,
+/// and during a controller failover. Requests wait a short time instead of failing, because clients would report the
+/// error to the application or write their records again.
 extension Shard {
     private static let lapseMax = Duration.seconds(1)
     private static let lapseStep = Duration.milliseconds(20)
 
-    /// Runs `body` with true as soon as the lease holds, with false if it does not come back or `isOver` tells that
-    /// there is nothing more to wait for.
+    /// Calls `body` with true as soon as the lease is valid. Calls it with false if the wait times out or `isOver`
+    /// returns true.
     ///
     /// The lease must cover the time of this call, not the time of the response. A heartbeat sent after this call
     /// proves that the broker was not replaced before it, however late the response arrives (like Raft's ReadIndex).

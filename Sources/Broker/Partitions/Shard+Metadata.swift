@@ -7,9 +7,9 @@ internal import Replication
 internal import Telemetry
 
 extension Shard {
-    /// Takes up a new state of the metadata: `delta` says what differs from the one before.
+    /// Applies a new metadata image. `delta` describes the changes since the previous image.
     func apply(_ next: MetadataImage, _ delta: MetadataDelta) {
-        // Nothing may write behind the mark of an orderly stop.
+        // Nothing may be written after the clean shutdown marker.
         guard !isClosed else { return }
         image = next
         guard chooseAmongTwins() else { return }
@@ -25,7 +25,8 @@ extension Shard {
             metrics.topicDeleted(topic.name)
             remove(topic)
         }
-        // Before the partitions: a smaller ISR must not be counted on by a `min.insync.replicas` of before.
+        // Apply topic configs before partition changes, so that a smaller ISR is not checked against a stale
+        // `min.insync.replicas`.
         for resource in delta.configs.elements where resource.kind == .topic {
             topicSettingsChanged(resource.name)
         }
@@ -51,8 +52,8 @@ extension Shard {
         isFirstImage = false
     }
 
-    /// Lets go of replicas that the metadata does not name, and of settings that it may not name. Whether an unknown
-    /// topic was deleted meanwhile or the metadata has been lost is not to be known here: its files stay.
+    /// Removes replicas that the image does not assign to this broker, and reloads all settings. The files of an
+    /// unknown topic are kept as stray logs, because the broker cannot tell a deleted topic from lost metadata.
     private func reconcile() {
         mustReconcile = false
         brokerSettingsChanged()
@@ -88,8 +89,8 @@ extension Shard {
         tellDirectory(of: partition)
     }
 
-    /// Where a replica lies that the metadata has elsewhere, or nowhere, the controller must know: it moves the
-    /// leaders of a directory that fails (KIP-858).
+    /// Reports the replica's log directory to the controller if the metadata has a different directory or none. The
+    /// controller needs it to move leadership away from a failed directory (KIP-858).
     func tellDirectory(of partition: Partition) {
         let directory = partition.directory
         guard image.metadataVersion.hasDirectories, !directory.isOffline, !partition.isUnconfirmed,
@@ -102,7 +103,7 @@ extension Shard {
         cluster?.run { $0.directoryAssignments.assign(key, to: id) }
     }
 
-    /// The controller knows where the replica lies, or it is here no more.
+    /// Deletes a replica's move markers once the controller has recorded its directory or the replica has been removed.
     private func forgetMoves(of key: PartitionKey) {
         guard !moveMarks.isEmpty else { return }
         for mark in moveMarks where mark.key == key {
@@ -122,7 +123,8 @@ extension Shard {
         moveMarks.contains { $0.key == key && storage.directory($0.target) == nil }
     }
 
-    /// Where a replica lies that is new here, counted there already. Nil if that is out of reach.
+    /// Chooses the log directory for a new replica and adds the replica to that directory's count. Returns nil if the
+    /// replica belongs in a directory that is unavailable.
     private func home(of key: PartitionKey, in topic: Identifier, _ state: PartitionImage)
         -> LogDirectoryHandle?
     {
@@ -138,17 +140,17 @@ extension Shard {
         }
         guard !storage.hasOffline || told != .lost && !isFirstImage, !unplaceable.contains(key)
         else {
-            // It may lie in the directory that is offline: an empty log must not take its place.
+            // The log may be in the offline directory, so it must not be replaced with an empty one.
             unplaceable.insert(key)
             if told != .lost { cluster?.run { $0.directoryAssignments.assign(key, to: .lost) } }
             return nil
         }
-        // The last one in sync waits for its log.
+        // The last in-sync replica waits for its lost log instead of starting empty.
         guard told != .lost || !state.isr.contains(nodeID) else { return nil }
         return storage.place(TopicPartition(topic, key.partition))
     }
 
-    /// Makes a replica that is new here. Its directory is made by its first append.
+    /// Creates a replica that is new on this broker. Its directory is created by the first append.
     private func open(_ state: PartitionImage, _ key: PartitionKey, of topic: Identifier)
         -> Partition?
     {
@@ -162,7 +164,8 @@ extension Shard {
                 name, topicID: key.topicID, in: directory.path(of: name),
                 configuration: settings.log, on: node.world.fileSystem, now: loop.wallTime)
             if directory.mayInherit(name) {
-                // No append before the files have been written without the namesake's rows.
+                // Block appends until the checkpoint files no longer have entries for an earlier partition of the same
+                // name.
                 log.recoveryPointUnknown()
                 cluster?.run { $0.checkpointsWanted?() }
             }
@@ -171,17 +174,17 @@ extension Shard {
                 key: key, name: name, log: log, directory: directory, settings: settings,
                 highWatermark: log.logStartOffset, shard: self)
         } catch .topicIDMismatch {
-            // A deleted topic of that name lives on another loop, which will make room in a moment.
+            // Another loop still has a deleted topic of the same name, and will rename its directory shortly.
             openLater(key)
         } catch .oldFormat {
-            // Told at the start. Nothing takes its place.
+            // The unsupported format was reported at startup. Do not replace the log with an empty one.
             unplaceable.insert(key)
             cluster?.run { $0.directoryAssignments.assign(key, to: .lost) }
         } catch
             where error.isNotFound
             && !node.world.fileSystem.exists(directory.path(of: name))
         {
-            // That topic has just made room: its files went while they were looked at.
+            // The directory of a deleted topic of the same name was renamed while this loop was opening it.
             openLater(key)
         } catch  where error.isNoSpace {
             directory.noteFull()
@@ -214,7 +217,7 @@ extension Shard {
         }
     }
 
-    /// Adds a log that was found on disk at the start.
+    /// Adds a log that was found on disk at startup.
     func adopt(_ found: FoundLog) {
         guard !isClosed else { return }
         let name = found.log.partition
@@ -226,7 +229,7 @@ extension Shard {
             }
             return
         }
-        // It was opened before any settings were known.
+        // The log was opened before the topic's configuration was known.
         found.log.configuration = settings(of: name.topic).log
         storage.took(found.directory)
         let partition = Partition(
@@ -243,13 +246,14 @@ extension Shard {
         }
     }
 
-    /// The replica is not wanted here any more: renamed now, so that a topic of the same name can be made,
-    /// and removed after `file.delete.delay.ms`.
+    /// Removes a replica from this broker. Its directory is renamed immediately, so that a topic of the same name can
+    /// be created, and is deleted after `file.delete.delay.ms`.
     ///
-    /// - Parameter isStray: nobody is known to have wanted that: its files stay, under a name that says so.
+    /// - Parameter isStray: True if no deletion is known to have been requested. The files are then kept as a stray
+    ///   log.
     func discard(_ partition: Partition, isStray: Bool = false) {
         partition.retire()
-        // A twin of the log may go on.
+        // Keep the move markers if a duplicate log of this replica stays in use.
         if partitions[partition.key] == nil { forgetMoves(of: partition.key) }
         storage.released(partition.directory)
         if partition.log.isOnDisk {
@@ -280,7 +284,8 @@ extension Shard {
             ])
     }
 
-    /// The same for a replica that has no place here, but perhaps a log that cannot be read.
+    /// Removes a replica that has no usable log directory. An unreadable log of that replica is handled as in
+    /// `discard`.
     private func forgetUnplaceable(_ key: PartitionKey, isStray: Bool = false) {
         unplaceable.remove(key)
         guard let (name, directory) = unreadable.removeValue(forKey: key), !directory.isOffline
@@ -301,7 +306,7 @@ extension Shard {
         node.log.info("replicaRemoved", ["partition": name])
     }
 
-    /// Closes a log under another name, and removes its files after `delay`, else `file.delete.delay.ms`.
+    /// Closes and renames a log, then deletes its files after `delay`, which defaults to `file.delete.delay.ms`.
     func remove(
         _ log: PartitionLog, of partition: Partition, in directory: LogDirectoryHandle,
         after delay: Duration? = nil
@@ -311,7 +316,7 @@ extension Shard {
         }
     }
 
-    /// The same for a log that has made way for another, to `path`.
+    /// Schedules the deletion of a replaced log that has already been renamed to `path`.
     func remove(_ path: String, of partition: Partition, in directory: LogDirectoryHandle) {
         remove(partition.name, in: directory, after: partition.settings.deleteDelay) { _ in path }
     }
@@ -325,7 +330,8 @@ extension Shard {
         loop.arm(at: loop.now + delay) { self.removeDeleted([path], in: directory, since: round) }
     }
 
-    /// The new path, durable soon; nil if there was nothing, or it could not be.
+    /// Renames a log and schedules a sync of its parent directory. Returns the new path, or nil if the log has no files
+    /// or the rename failed.
     private func rename(
         _ name: TopicPartition, in directory: LogDirectoryHandle,
         _ renaming: (UUID) throws(LogError) -> String?
@@ -345,12 +351,13 @@ extension Shard {
 
     private static let removalPause = Duration.seconds(1)
 
-    /// Removes the files of deleted logs, once the checkpoint files say nothing of them: a start that finds a row and
-    /// no files takes the log for lost (`LogLoading`). On a full disk the checkpoints wait for the room.
+    /// Deletes the files of removed logs once the checkpoint files no longer list them. At startup, `LogLoading` treats
+    /// a checkpoint entry without files as a lost log. On a full disk the files are deleted first, because the
+    /// checkpoints need the space.
     ///
-    /// - Parameter round: of the checkpoints, in which the logs were deleted.
+    /// - Parameter round: The checkpoint round in which the logs were removed.
     func removeDeleted(_ paths: [String], in directory: LogDirectoryHandle, since round: Int) {
-        // What is left in a directory that has failed goes after the next start.
+        // Files left in a failed directory are deleted after the next startup.
         guard !paths.isEmpty, !directory.isOffline else { return }
         guard directory.areRowsGone(since: round) || directory.isFull else {
             cluster?.run { $0.checkpointsWanted?() }
@@ -382,7 +389,7 @@ extension Shard {
         let made = TopicSettings(
             TopicConfiguration(overrides: texts, broker: brokerSettings),
             producerExpiration: brokerSettings.duration("producer.id.expiration.ms"))
-        // There may be thousands of topics without any of their own, and each costs hundreds of look-ups.
+        // Topics without overrides share one value. There may be thousands, and building one takes hundreds of lookups.
         if overrides.isEmpty { usualSettings = made } else { settingsByTopic[topic] = made }
         return made
     }
@@ -420,7 +427,8 @@ extension Shard {
         return texts
     }
 
-    /// A broker came, went or moved: fetchers connect anew, and ISRs may be joined.
+    /// Handles a change to a broker's registration. Fetchers and other clients of that broker reconnect, and pending
+    /// deletions and repairs are re-evaluated.
     private func brokerChanged(_ id: BrokerID) {
         for fetcher in fetchersInOrder where fetcher.leader == id { fetcher.leaderChanged() }
         for partition in partitionsInOrder {
@@ -434,14 +442,14 @@ extension Shard {
 }
 
 extension DirectoryID {
-    /// Names no directory.
+    /// True for the reserved IDs that do not identify a directory.
     fileprivate var isUnknown: Bool {
         self == .unassigned || self == .migrating || self == .lost
     }
 }
 
 extension AssignedState {
-    /// A partition's state as the metadata has it.
+    /// Creates the state from a partition's metadata image.
     init(_ partition: PartitionImage) {
         self.init(
             leader: partition.leader ?? .none, leaderEpoch: partition.leaderEpoch,

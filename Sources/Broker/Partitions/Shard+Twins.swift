@@ -5,14 +5,14 @@ internal import Ports
 internal import Replication
 internal import Telemetry
 
-/// Logs of one replica in several directories.
+/// Resolves duplicate logs ("twins"), where one replica has a log in more than one directory.
 ///
-/// A replica is taken from a broker while its disk has failed, and given back: it begins anew on another disk, and the
-/// first still has the old log when it works again. Neither log tells which one the broker has made its promises of.
-/// The metadata does (KIP-858), so both wait for it.
+/// Duplicates arise when a replica is reassigned away while its disk is offline and is later assigned back. It starts
+/// again on another disk, and the first disk still has the old log when it returns. The logs do not show which one
+/// holds the acknowledged records. The metadata does (KIP-858), so both logs wait for it.
 extension Shard {
-    /// Of each replica one log goes on, and the others are kept as strays. False if only an operator can tell which:
-    /// the node ends.
+    /// Chooses one log for each replica and keeps the others as stray logs. Returns false and shuts the node down if
+    /// only an operator can decide.
     func chooseAmongTwins() -> Bool {
         guard !twins.isEmpty else { return true }
         var undecided = Dictionary(grouping: twins, by: \.key)
@@ -33,18 +33,19 @@ extension Shard {
     }
 
     private func choice(among logs: [Partition], by state: PartitionImage?) -> Partition? {
-        // Its namesake is of another topic.
+        // A single candidate means that the other log of this name belongs to a different topic ID.
         guard logs.count > 1 else { return logs.first }
         let told = state?.directory(on: nodeID)
         if let named = logs.first(where: { $0.directory.id == told }) { return named }
-        // The process ended before the controller had heard where. Any log will do for a replica that nobody counts
-        // on: it is cut to what the leader has.
+        // The process exited before the controller recorded the directory. If the partition does not depend on this
+        // replica, any log is safe, because it will be truncated to match the leader.
         guard state?.counts(on: nodeID) != true else { return nil }
         return logs.max { $0.log.logEndOffset < $1.log.logEndOffset }
     }
 
-    /// Whether a log that was found at the start takes no part yet: the metadata has the replica in another directory,
-    /// which is offline, and counts on what lies there. This may be its old twin, and must not lead in its place.
+    /// Returns true if a log found at startup must stay inactive. That is the case if the metadata places the replica
+    /// in another, offline directory and the partition depends on the replica. This log may be a stale duplicate and
+    /// must not become leader.
     func waitsForTwin(_ partition: Partition, _ state: PartitionImage) -> Bool {
         guard partition.isUnconfirmed, state.counts(on: nodeID),
             let told = state.directory(on: nodeID), told != partition.directory.id,
@@ -62,6 +63,7 @@ extension Shard {
 }
 
 extension Partition {
-    /// The metadata has not named it yet, and a directory is offline that may hold another log of the replica.
+    /// True if no metadata has been applied to this replica yet and an offline directory may hold a duplicate of its
+    /// log.
     var isUnconfirmed: Bool { assigned.partitionEpoch < .zero && shard.storage.hasOffline }
 }

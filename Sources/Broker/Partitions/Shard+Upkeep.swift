@@ -4,7 +4,7 @@ internal import Ports
 internal import Telemetry
 
 extension Shard {
-    /// One kind of offset of every log here, by directory.
+    /// Returns the offsets of the given checkpoint kind for every log of this shard, by directory.
     func offsets(_ kind: OffsetCheckpoint.Kind) -> [DirectoryID: [TopicPartition: Offset]] {
         var offsets: [DirectoryID: [TopicPartition: Offset]] = [:]
         for partition in partitions.values + twins {
@@ -22,16 +22,16 @@ extension Shard {
         return offsets
     }
 
-    /// The directory's checkpoint files say `points`, of that round: logs that waited for that may go on.
+    /// Unblocks logs that were waiting for the directory's checkpoint files, which now contain the `points` of `round`.
     func recoveryPointsWritten(
         _ points: [TopicPartition: Offset], in directory: DirectoryID, of round: Int
     ) {
-        // What a later one brings to the files may be more than this.
+        // Ignore an outdated round. A later round may write higher recovery points than these.
         guard round == recoveryRound else { return }
         for partition in partitionsInOrder where partition.directory.id == directory {
             guard let point = points[partition.name] else { continue }
             let waited = partition.log.isRecoveryPointLowered
-            // While an earlier namesake may be in the files, none of the rows counts.
+            // The entries are not valid while the files may still list an earlier partition of the same name.
             guard !partition.directory.mayInherit(partition.name) else { continue }
             partition.log.recoveryPointWritten(point)
             if waited, !partition.log.isRecoveryPointLowered { fetchAgain(partition) }
@@ -44,22 +44,22 @@ extension Shard {
         }
     }
 
-    /// What is done to all logs, a few in each turn.
+    /// A maintenance pass over all logs, which processes a few logs per loop iteration.
     enum Round {
-        /// Removes what retention no longer keeps, and what lies below the start of the log.
+        /// Deletes segments that exceed the retention limits or are below the log start offset.
         case retention
-        /// Makes everything durable that a recovery would have to check.
+        /// Syncs everything that recovery would otherwise have to validate.
         case checkpoints
     }
 
-    /// Begins a round, unless one of its kind is under way.
+    /// Starts a round unless one of the same kind is in progress.
     func begin(_ round: Round) {
         if rounds.insert(round).inserted { goOn(round, with: partitionsInOrder[...]) }
     }
 
-    /// How long a round may keep the loop at a time, and how long it waits where it cannot go on.
+    /// The longest time that a round may occupy the loop at once. Also the retry delay when the round is blocked.
     private static let upkeepTurnMax = Duration.milliseconds(2)
-    /// Each may open three files before it gives any back.
+    /// The limit on checkpoints in flight when descriptors are scarce. Each may open three files before it closes any.
     private static let checkpointsMaxWhenScarce = 4
 
     private func goOn(_ round: Round, with waiting: ArraySlice<Partition>) {
@@ -81,14 +81,14 @@ extension Shard {
         rounds.remove(round)
     }
 
-    /// False if it has to wait for descriptors.
+    /// Processes one partition. Returns false if the round must wait for file descriptors.
     private func visit(_ partition: Partition, in round: Round) -> Bool {
         switch round {
         case .retention:
             guard descriptors.mayOpenFiles() else { return false }
             removeOldSegments(of: partition)
         case .checkpoints:
-            // A disk that hangs is waited for until it is offline.
+            // If a disk hangs, the round waits here until its directory goes offline.
             let count = groupCommit.checkpointCounts[partition.directory.id, default: 0]
             if count >= Self.checkpointsMaxWhenScarce, descriptors.isUrgent, !partition.isOffline {
                 return false
@@ -120,7 +120,7 @@ extension Shard {
         }
     }
 
-    /// Forgets producers that have been silent for too long.
+    /// Removes the state of producers that have been idle for longer than `producer.id.expiration.ms`.
     func removeExpiredProducers() {
         for partition in partitionsInOrder where partition.role != .idle {
             partition.log.removeExpiredProducers(now: loop.wallTime)
@@ -135,7 +135,7 @@ extension Shard {
                 "logStart": partition.log.logStartOffset.rawValue,
             ])
         partition.fetchWatches.noteChange()
-        // A leader sends readers to a follower for what it believes that to have (KIP-392).
+        // Send the new log start offset to the leader, which uses it to choose preferred read replicas (KIP-392).
         fetchAgain(partition)
         remove(removal, of: partition)
     }
@@ -146,7 +146,7 @@ extension Shard {
         let (directory, name, me) = (partition.directory, partition.name, LoopBound(self, on: loop))
         func run(_ step: @escaping @Sendable () throws(FileError) -> Void) {
             directory.background.perform {
-                // A sync that failed tells of it once: the next would succeed.
+                // Skip a failed directory. A sync error is reported only once, so another sync would appear to succeed.
                 guard !directory.isOffline else { return }
                 do throws(FileError) {
                     try step()
@@ -160,7 +160,7 @@ extension Shard {
             }
         }
         guard !directory.isFull else {
-            // The room is wanted now.
+            // The disk is full, so delete the files without the delay.
             run { () throws(FileError) in try removal.perform(on: fileSystem) }
             return
         }

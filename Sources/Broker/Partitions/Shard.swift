@@ -8,10 +8,10 @@ internal import Replication
 internal import Security
 internal import Telemetry
 
-/// Everything one loop owns: its partitions, their fetchers, and the fetch sessions that were opened on it.
+/// The state owned by one event loop: its partitions, their replica fetchers and the fetch sessions opened on it.
 ///
-/// A partition belongs to one shard for as long as the process runs, chosen by its key, so that nothing
-/// about it is ever locked. Nothing refers to it weakly (decision 0062).
+/// A partition's key assigns it to one shard for the life of the process, so partition state needs no locks. There are
+/// no weak references to a shard (decision 0062).
 final class Shard {
     let index: Int
     let loop: any Loop
@@ -25,27 +25,27 @@ final class Shard {
     /// The metadata as last published to this loop.
     var image = MetadataImage()
     var partitions: [PartitionKey: Partition] = [:]
-    /// Logs whose name was found in several directories, until the metadata is known.
+    /// Logs whose name was found in several directories at startup. They stay here until the metadata is known.
     var twins: [Partition] = []
     var sessions: FetchSessionCache
     var fetchers: [FetcherKey: ReplicaFetcher] = [:]
     /// All shards of the node by index, this one included. Set before the loops serve.
     var peers: [LoopBound<Shard>] = []
-    /// The node's part in the cluster, on the metadata loop. Set before the loops serve.
+    /// The node's control plane, which runs on the metadata loop. Set before the loops serve requests.
     var cluster: LoopBound<ClusterLink>?
-    /// Settings of topics, by name, until they change.
+    /// Cached settings of topics that have overrides, by topic name.
     var settingsByTopic: [Identifier: TopicSettings] = [:]
-    /// Those of topics that have no settings of their own; nil until one was asked for.
+    /// Cached settings shared by all topics without overrides. Nil until first used.
     var usualSettings: TopicSettings?
-    /// Who may do what; nil where everybody may do everything.
+    /// The ACL authorizer, or nil if authorization is disabled.
     var authorizer: Authorizer?
-    /// By which clients log in, where they do so by SCRAM.
+    /// The credentials for SCRAM authentication.
     var credentials = ScramCredentials()
-    /// The broker's settings with what was changed at run time.
+    /// The broker configuration, including dynamic overrides.
     var brokerSettings: BrokerSettings {
         didSet { fetchMaxBytes = brokerSettings.int(Self.fetchMaxBytesName) }
     }
-    /// `fetch.max.bytes`, which every fetch asks for.
+    /// The cached value of `fetch.max.bytes`, which every fetch reads.
     private(set) var fetchMaxBytes: Int
     private static let fetchMaxBytesName = "fetch.max.bytes"
     let storage: BrokerStorage
@@ -57,37 +57,37 @@ final class Shard {
     /// The bytes of records that the current read may still copy into its response.
     var copyAllowance = Shard.copiedBytesMax
     var newestBatches = NewestBatches()
-    /// Those whose settings changed with the metadata that is being taken up.
+    /// The partitions whose settings changed in the metadata update that is being applied.
     var partitionsWithNewSettings: [Partition] = []
-    /// The metadata begins anew, at the start or with a snapshot: replicas that it no longer names must go.
+    /// True if the next image is a full reload (at startup or from a snapshot), so unassigned replicas must be removed.
     var mustReconcile = true
-    /// Replicas whose place is still taken by a deleted topic of the same name.
+    /// Replicas waiting to be opened because a deleted topic of the same name still occupies their path.
     var unopened: [PartitionKey] = []
-    /// What the metadata shows first was there before this process: its replicas may have logs.
+    /// True until the first image has been applied. Its replicas predate this process and may already have logs.
     var isFirstImage = true
-    /// Replicas that may lie in a directory that is offline, or whose log cannot be read; no directory that is online
-    /// takes them.
+    /// Replicas that may be in an offline directory or whose log is unreadable. They are not created in another
+    /// directory.
     var unplaceable: Set<PartitionKey> = []
-    /// Where the logs are that cannot be read: they go with their topics, whose names may be used again.
+    /// The locations of unreadable logs. They are deleted with their topics, so that the topic names can be reused.
     var unreadable: [PartitionKey: (name: TopicPartition, directory: LogDirectoryHandle)] = [:]
-    /// Replicas that moved between directories, and of which the controller has not heard yet.
+    /// Markers of moves between log directories that the controller has not recorded yet.
     var moveMarks: [MoveMark] = []
     /// The last round in which recovery points were gathered for the checkpoint files.
     var recoveryRound = 0
-    /// The logs are closed: the node stops.
+    /// True once the logs have been closed for shutdown.
     var isClosed = false
-    /// Coordinators of the partitions of `__consumer_offsets` that are led here.
+    /// The group coordinators of the `__consumer_offsets` partitions that this shard leads.
     var groupCoordinators: [PartitionKey: GroupCoordinator] = [:]
     let groupMetrics: GroupMetrics
-    /// What this loop has to do with transactions.
+    /// The transaction state of this shard.
     private(set) lazy var transactions = ShardTransactions(self)
-    /// The way to where any partition ends.
+    /// Looks up the end offset of any partition in the cluster.
     private(set) lazy var endOffsets = EndOffsets(self)
-    /// Coordinators of the partitions of `__share_group_state` that are led here.
+    /// The share coordinators of the `__share_group_state` partitions that this shard leads.
     private(set) lazy var shareState = ShardShareState(self)
-    /// The way to the coordinator of any share partition.
+    /// Sends requests to the share coordinator of any share partition.
     private(set) lazy var sharePersister = SharePersister(self)
-    /// What members of share groups have of the partitions that are led here.
+    /// The share group delivery state of the partitions that this shard leads.
     private(set) lazy var shares = ShardShares(self)
     private(set) lazy var descriptors = DescriptorRelief(self)
     private(set) lazy var metadataResponder = MetadataResponder(self)
@@ -96,19 +96,19 @@ final class Shard {
     var isolation = LeaderIsolation.Status()
     private(set) lazy var provisionalConnections = ProvisionalConnections(
         loop: loop, descriptorLimit: node.descriptorLimit, loopCount: node.world.dataLoops.count)
-    /// Those that are under way.
+    /// The maintenance rounds in progress.
     var rounds: Set<Round> = []
-    /// Producers of which a batch was refused for a moment.
+    /// The producers whose last batch failed with a retriable error.
     var passingRefusals = PassingRefusals()
-    /// Answers that wait for topics to be known here.
+    /// Responses that are waiting for topics to appear in this shard's metadata.
     var topicWaits: [TopicWait] = []
-    /// The active controller, as last heard.
+    /// The last known active controller.
     var controllerID: BrokerID?
-    /// The level of `kraft.version`, as last heard: the quorum's own, not in the image.
+    /// The last known `kraft.version`. It comes from the quorum and is not part of the metadata image.
     var kraftVersion: Int16 = 0
-    /// What the active controller speaks; nil until this broker has heard it.
+    /// The API versions of the active controller, or nil until this broker has received them.
     var controllerVersions: PeerVersions?
-    /// The registration this broker runs under; `.none` until it is registered.
+    /// The epoch of this broker's registration, or `.none` until it has registered.
     var brokerEpoch = BrokerEpoch.none
 
     init(index: Int, loop: any Loop, node: Node, storage: BrokerStorage) {
@@ -130,7 +130,7 @@ final class Shard {
             shardCount: node.world.dataLoops.count)
     }
 
-    /// Begins to compact logs, and to re-read them, now and then.
+    /// Starts the periodic log cleaner and log scrubber.
     func startCleaning() {
         let cleaner = LogCleaner(shard: self)
         self.cleaner = cleaner
@@ -140,21 +140,21 @@ final class Shard {
         scrubber.start()
     }
 
-    /// All segments of a log are whole again, or others have taken their place.
+    /// Notifies the log cleaner that a log's corrupt segments have been repaired or replaced.
     func damageEnded(in key: PartitionKey) { cleaner?.repaired(key) }
 
-    /// The partition has another log: what was known of damage in the old one is no more.
+    /// Discards the corruption state of a partition whose log was replaced.
     func logReplaced(_ key: PartitionKey) {
         damageEnded(in: key)
         scrubber?.forget(key)
     }
 
-    /// A reader has met damage.
+    /// Has the scrubber check a range in which a read found corrupt data.
     func damageRead(in key: PartitionKey, _ range: Range<Offset>) {
         scrubber?.look(at: key, range)
     }
 
-    /// Begins what goes on by itself.
+    /// Starts the periodic update of this loop's liveness and gauges.
     func start() {
         loop.arm(at: loop.now + PartitionGauges.interval) {
             self.node.health.dataLoopRan(self.index, at: self.loop.now)
@@ -170,7 +170,7 @@ final class Shard {
 
     // MARK: Producing
 
-    /// Appends the parts of a Produce request that live here.
+    /// Appends the parts of a Produce request that belong to this shard.
     func produce(_ batch: ProduceBatch) {
         var outcomes: [(Int, ProduceOutcome)] = []
         var waiters: [ProduceWaiter] = []
@@ -227,18 +227,18 @@ final class Shard {
         }
     }
 
-    /// Whether records need no more than to be in the log of their leader. One without a lease may have been replaced:
-    /// its own word is worth nothing then, while what is committed is kept whoever leads.
+    /// Returns true if the leader's local append is enough to acknowledge the records. `acks=1` also requires the
+    /// lease. A leader without one may have been replaced, and only committed records are sure to survive that.
     private func suffices(_ acknowledgement: Acknowledgement) -> Bool {
         switch acknowledgement {
         case .none: true
-        // The write itself may have taken long.
+        // Read the clock again, because the write may have taken a long time.
         case .leader: node.lease.isHeld(at: loop.clock)
         case .all: false
         }
     }
 
-    /// Until the lease is back, or the records are committed.
+    /// Delays `acks=1` responses until the lease is renewed or the records are committed.
     private func waitForLease(_ waiters: [ProduceWaiter], of partitions: [Partition]) {
         whenLeased(unless: { waiters.allSatisfy(\.isDone) }) { isLeased in
             for waiter in waiters { waiter.finish(failure: isLeased ? nil : .notLeaderOrFollower) }
@@ -256,7 +256,7 @@ final class Shard {
             }
             for partition in partitions { partition.dropExpiredWaiters() }
         }
-        // The last one to finish takes the deadline with it.
+        // The last waiter to finish cancels the timer.
         var open = waiters.count
         for waiter in waiters {
             waiter.finished = { [loop] in
@@ -274,8 +274,7 @@ final class Shard {
         return outcome
     }
 
-    /// Why a partition that is not hosted here cannot be served: another broker has it, it is not there, or
-    /// its directory is offline.
+    /// Returns the error for a partition that this shard does not host: it is unknown, offline or on another broker.
     func absence(of key: PartitionKey) -> FetchAnswer {
         guard let topic = image.topic(key.topicID), let state = topic.partition(key.partition)
         else {
@@ -289,7 +288,7 @@ final class Shard {
 
     // MARK: Fetching
 
-    /// Reads the parts of a fetch that live here.
+    /// Reads the parts of a fetch that belong to this shard.
     func read(
         _ parts: [FetchPart], for reader: FetchReader, limit: Int, isArrival: Bool
     ) -> [(Int, FetchAnswer)] {
@@ -316,7 +315,8 @@ final class Shard {
         return results
     }
 
-    /// Parks a fetch: the watch fires on the first change past what a round has `seen`, at once if there was one.
+    /// Parks a fetch. The watch fires on the first change after the results in `seen`, or immediately if one has
+    /// occurred.
     func watch(
         _ parts: [FetchPart], past seen: [FetchAnswer], for reader: FetchReader,
         _ operation: LoopBound<FetchOperation>, round: Int
@@ -343,7 +343,7 @@ final class Shard {
         image.isEligible(broker, epoch: epoch)
     }
 
-    /// A partition became a follower: its fetcher takes it on.
+    /// Adds a partition that has become a follower to the fetcher for its leader.
     func followingBegan(_ partition: Partition) {
         guard case .follower(let leader) = partition.role else { return }
         fetcher(for: leader, partition.directory).add(partition)
@@ -353,13 +353,13 @@ final class Shard {
         for fetcher in fetchersInOrder { fetcher.remove(partition.key) }
     }
 
-    /// More of a follower's log may be promised to the leader.
+    /// Notifies the fetcher that the follower can acknowledge a higher offset to the leader.
     func followerAdvanced(_ partition: Partition) {
         guard case .follower(let leader) = partition.role else { return }
         fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.ready(partition)
     }
 
-    /// A follower's log ends or begins elsewhere than its leader was told.
+    /// Notifies the fetcher that the follower's log start or end offset differs from what it last sent to the leader.
     func fetchAgain(_ partition: Partition) {
         guard case .follower(let leader) = partition.role else { return }
         fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.again(partition)
@@ -373,7 +373,7 @@ final class Shard {
         return fetcher
     }
 
-    /// Asks the controller for an ISR change; the answer comes back to the partition.
+    /// Sends an ISR change to the controller. The result is delivered to `proposalAnswered`.
     func propose(_ change: ISRChange, for partition: Partition) {
         metrics.isrChangeProposed(
             isShrink: change.members.count < partition.assigned.inSyncReplicas.count)
@@ -388,19 +388,19 @@ final class Shard {
         cluster?.run { $0.isrChanges.propose(proposal) }
     }
 
-    /// The controller's answer to a proposal.
+    /// Handles the controller's response to an ISR change.
     func proposalAnswered(_ proposal: ISRProposal, _ verdict: ISRVerdict) {
         guard let partition = partitions[proposal.key] else { return }
         switch verdict {
         case .state(let state):
-            // A finished reassignment may have begun another leadership: the metadata tells of it.
+            // A completed reassignment may have started a new leader epoch. That change is applied from the metadata.
             guard state.leader == nodeID, partition.leader?.leaderEpoch == state.leaderEpoch else {
                 return
             }
-            // The answer tells all but the replica list, which an ISR change leaves as it is.
+            // The response has no replica list, but an ISR change does not modify that list.
             partition.apply(
                 state.with(replicas: partition.assigned.replicas), isAnswer: true)
-            // The state that was known already: nothing was to be changed.
+            // An unchanged partition epoch means that the controller made no change.
             if state.partitionEpoch == proposal.change.partitionEpoch {
                 partition.leader?.changeFailed(proposal.change)
             }
@@ -412,7 +412,7 @@ final class Shard {
         }
     }
 
-    /// Called on a timer: followers that lag too long leave their ISRs.
+    /// Proposes removing followers that have lagged for longer than `maxLag` from their ISRs. Called periodically.
     func shrinkLaggingISRs(maxLag: Duration) {
         let now = loop.now
         for partition in partitionsInOrder {
@@ -424,17 +424,17 @@ final class Shard {
         }
     }
 
-    /// All partitions by name: for whatever must not depend on hash order.
+    /// All partitions sorted by name, for code that must not depend on hash order.
     var partitionsInOrder: [Partition] { partitions.values.sorted { $0.name < $1.name } }
 
-    /// All fetchers by leader and directory, for the same reason.
+    /// All fetchers sorted by leader and directory, for code that must not depend on hash order.
     var fetchersInOrder: [ReplicaFetcher] {
         fetchers.sorted { $0.key < $1.key }.map(\.value)
     }
 
     // MARK: Storage
 
-    /// A write found no room, or a directory failed.
+    /// Marks the partition's directory as full if it ran out of space, and as failed after any other error.
     func storageFailed(_ error: LogError, in partition: Partition) {
         guard error.isNoSpace else {
             failed(partition.directory, error, partition.name)
@@ -446,8 +446,8 @@ final class Shard {
             ["directory": partition.directory.path, "partition": partition.name, "cause": error])
     }
 
-    /// A directory failed: its replicas here and on the other loops go offline, and the controller hears
-    /// of it with the next heartbeat.
+    /// Fails a log directory. Its replicas go offline on all loops, and the next heartbeat reports it to the
+    /// controller.
     func failed(_ directory: LogDirectoryHandle, _ error: LogError, _ name: TopicPartition) {
         guard directory.fail() else { return }
         let id = directory.id
@@ -470,7 +470,8 @@ final class Shard {
     }
 }
 
-/// One fetcher for each leader and own directory: a slow disk holds back only its own partitions.
+/// The key of a replica fetcher. There is one per leader and local directory, so a slow disk delays only its own
+/// partitions.
 struct FetcherKey: Hashable, Comparable {
     let leader: BrokerID
     let directory: DirectoryID
@@ -481,7 +482,7 @@ struct FetcherKey: Hashable, Comparable {
     }
 }
 
-/// A leader's wish, on its way to the controller.
+/// An ISR change that a leader proposes to the controller.
 struct ISRProposal: Sendable, Equatable {
     let key: PartitionKey
     let change: ISRChange

@@ -4,21 +4,21 @@ internal import LogStorage
 internal import Model
 internal import Records
 
-/// What a partition needs of its topic's configuration, read once and again after a change.
+/// The parts of a topic's configuration that a partition uses. Rebuilt whenever the configuration changes.
 struct TopicSettings: Sendable {
     let log: LogConfiguration
-    /// Ours: an acknowledgement waits for the disk (`flush.before.ack`).
+    /// `flush.before.ack`: true if records are synced before they are acknowledged. Kafka has no such setting.
     let flushBeforeAck: Bool
     let minInSync: Int
-    /// `flush.messages`: so many records are synced at the latest.
+    /// `flush.messages`: the number of unsynced records that triggers a sync.
     let flushMessages: Int64
-    /// `flush.ms`: after so long they are; nil for never.
+    /// `flush.ms`: the longest time that records stay unsynced, or nil for no limit.
     let flushInterval: Duration?
     /// `file.delete.delay.ms`.
     let deleteDelay: Duration
-    /// How the topic is compacted; nil if it is not.
+    /// The compaction settings, or nil if the topic is not compacted.
     let cleaning: CleaningRules?
-    /// A topic that is only compacted gives up no records on request.
+    /// False if `cleanup.policy` is `compact` alone, in which case DeleteRecords is rejected.
     let mayDeleteRecords: Bool
     /// Replication throttles (KIP-73).
     let throttledLeaders: ThrottledReplicas
@@ -34,7 +34,7 @@ struct TopicSettings: Sendable {
         log.segmentIndexBytes = topic.indexBytes
         log.preallocates = topic.preallocates
         log.producerExpiration = producerExpiration
-        // Age and size count only where `cleanup.policy` has `delete`.
+        // Retention by age and size applies only if `cleanup.policy` includes `delete`.
         log.retentionAge = topic.isDeleted ? topic.retention : nil
         log.retentionBytes = topic.isDeleted ? topic.retentionBytes.map(Int64.init) : nil
         log.compactionLagMax = topic.isCompacted ? topic.compactionLagMax : nil
@@ -53,7 +53,7 @@ struct TopicSettings: Sendable {
 
     var hasAppendTimes: Bool { validation.timestampType == .logAppendTime }
 
-    /// The rules for a Produce request of `version`.
+    /// Returns the batch validation rules for a Produce request of `version`.
     func validation(produceVersion version: Int16) -> BatchRules {
         var rules = validation
         rules.isZstdAllowed = version >= 7
@@ -62,7 +62,7 @@ struct TopicSettings: Sendable {
 }
 
 extension TopicConfiguration {
-    /// `max.compaction.lag.ms`, nil for never.
+    /// `max.compaction.lag.ms`, or nil for no limit.
     fileprivate var compactionLagMax: Duration? {
         maxCompactionLag.inMilliseconds == .max ? nil : maxCompactionLag
     }
@@ -79,7 +79,7 @@ extension CleaningRules {
 }
 
 extension BatchRules {
-    /// What a topic's configuration asks of batches.
+    /// Creates the batch validation rules from a topic's configuration.
     fileprivate init(of topic: TopicConfiguration) {
         self.init()
         sizeMax = topic.maxMessageBytes

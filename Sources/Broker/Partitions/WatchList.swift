@@ -1,13 +1,14 @@
 internal import Model
 internal import Ports
 
-/// A parked fetch's interest in the partitions of one loop. Fires at most once, then is dead.
+/// A watch that wakes a parked fetch when one of its partitions on one event loop changes. It fires at most once.
 final class FetchWatch {
-    /// Nil once it is dead: partitions keep dead watches for a while, and must not keep what was answered.
+    /// Nil once the watch has fired or been cancelled. Partitions remove dead watches lazily, and those must not retain
+    /// a completed fetch.
     private var operation: LoopBound<FetchOperation>?
     private let round: Int
     let isFollower: Bool
-    /// Whether it hears of a moved high watermark.
+    /// True if the watch fires when the high watermark advances.
     var heedsHighWatermark: Bool
 
     init(operation: LoopBound<FetchOperation>, round: Int, isFollower: Bool) {
@@ -23,39 +24,39 @@ final class FetchWatch {
         guard let operation else { return }
         self.operation = nil
         let round = self.round
-        // Posted even on the own loop: what else this turn appends is then read in one go.
+        // Post even on the same loop, so that one read picks up all appends of this loop iteration.
         operation.postGathered { $0.woken(round: round) }
     }
 
-    /// The fetch was answered.
+    /// Disables the watch because the fetch no longer waits on it.
     func cancel() { operation = nil }
 }
 
-/// The parked fetches, and the sessions in which it rests, that a partition must wake.
+/// The watches on one partition: those of parked fetches, and those of fetch sessions in which the partition is idle.
 struct WatchList {
     private var fetches = Watches<FetchWatch>()
     private var sessions = Watches<SessionWatch>()
-    /// How often something has happened that a reader may want to know.
+    /// The number of changes so far that may be relevant to a reader.
     private(set) var changeCount = 0
 
     mutating func add(_ watch: FetchWatch) { fetches.add(watch) }
 
     mutating func add(_ watch: SessionWatch) { sessions.add(watch) }
 
-    /// New records at the log's end.
+    /// Fires the followers' watches after an append.
     mutating func fireFollowers() {
         changeCount += 1
         sessions.fire { $0.isFollower }
         fetches.fire { $0.isFollower }
     }
 
-    /// A moved high watermark.
+    /// Fires the watches that depend on the high watermark after it has advanced.
     mutating func fireForHighWatermark() {
         noteChange()
         fetches.fire { $0.heedsHighWatermark }
     }
 
-    /// Something else that is no reason to answer a fetch, but that the next one must look at.
+    /// Records a change that does not complete a parked fetch but that the next fetch must see.
     mutating func noteChange() {
         changeCount += 1
         sessions.fire { _ in true }
@@ -67,7 +68,7 @@ struct WatchList {
     }
 }
 
-/// Fires once, unless it is dead before.
+/// A one-shot notification. It is dead once it has fired or been cancelled.
 private protocol Watch: AnyObject {
     var isDead: Bool { get }
     func fire()
@@ -76,12 +77,12 @@ private protocol Watch: AnyObject {
 extension FetchWatch: Watch {}
 extension SessionWatch: Watch {}
 
-/// Watches in the order of their coming.
+/// A list of watches in registration order.
 private struct Watches<Element: Watch> {
     private static var sweepMin: Int { 8 }
 
     private var list: [Element] = []
-    /// Dead watches are cleared away when the list has grown to this.
+    /// The list size at which dead watches are next removed.
     private var sweepAt = sweepMin
 
     mutating func add(_ watch: Element) {

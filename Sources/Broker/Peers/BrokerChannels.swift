@@ -3,8 +3,8 @@ internal import Metadata
 internal import Model
 internal import Ports
 
-/// One loop's connections to the brokers of the cluster, for one purpose: answers come in the order of the requests, so
-/// what is answered late has connections of its own.
+/// One event loop's connections to the cluster's brokers for one purpose. Responses arrive in request order, so each
+/// purpose has its own connections to keep slow requests from blocking others.
 final class BrokerChannels {
     private unowned let shard: Shard
     private let purpose: String
@@ -15,7 +15,8 @@ final class BrokerChannels {
         self.purpose = purpose
     }
 
-    /// The connection to a broker, made when it is first used; nil while nobody knows where the broker is.
+    /// Returns the connection to a broker, creating it on first use. Returns nil if the metadata has no endpoint for
+    /// it.
     func channel(to id: BrokerID) -> PeerConnection? {
         let listener = shard.node.configuration.interBrokerListener
         guard let endpoint = shard.image.broker(id)?.endpoint(of: listener) else { return nil }
@@ -32,8 +33,8 @@ final class BrokerChannels {
         return made
     }
 
-    /// The metadata has news of a broker. One that is fenced may be stopped, and never answer: whoever waits for it
-    /// asks those who lead in its place.
+    /// Closes the connection to a broker that was fenced or unregistered. That broker may never respond, so its pending
+    /// requests fail and can be retried at the new leaders.
     func brokerChanged(_ id: BrokerID) {
         guard shard.image.broker(id)?.isFenced != false else { return }
         open.removeValue(forKey: id)?.close()

@@ -5,18 +5,18 @@ internal import SASL
 internal import Wire
 internal import WireMessages
 
-/// This node's requests to one other node, over one connection that is made when first needed and made
-/// anew after it broke. Lives on one loop.
+/// A client connection from this node to one other node. It connects on first use and reconnects on the next request
+/// after a failure. Confined to one event loop.
 ///
-/// The first question on each connection is which versions the other side speaks: it may be of another build,
-/// and may have become one since the last connection. Requests wait for that answer and go out in the newest
-/// version both sides have.
+/// Every connection starts with an ApiVersions request, because the peer may run a different build or may have been
+/// upgraded since the last connection. Requests wait for the response and use the newest version that both sides
+/// support.
 ///
-/// Where the other side wants to know who comes, the connection logs in then, and anew before its session ends;
-/// requests wait meanwhile.
+/// If the listener requires SASL, the connection then authenticates, and re-authenticates before the session expires.
+/// Requests are queued in the meantime.
 ///
-/// Requests are answered in order. When the connection ends, every request in flight fails with
-/// `.disconnected`; whether the peer acted on it is unknown, so callers retry only what may be repeated.
+/// Responses arrive in request order. When the connection closes, every request in flight fails with `.disconnected`.
+/// The peer may have processed such a request, so callers retry only idempotent requests.
 ///
 /// Connection setup (DNS, TCP, TLS, ApiVersions, SASL) is independent of request timeouts: a request that times out
 /// before it was sent fails alone, and its retry finds the setup further along. While the peer has not responded, a
@@ -24,7 +24,7 @@ internal import WireMessages
 /// about a second. The timeout of a sent request counts only time in which no bytes arrive, and backs off
 /// (`PeerBackoff`).
 final class PeerConnection {
-    /// Requests that may wait for an answer at once.
+    /// The maximum number of requests that are queued or in flight.
     static let inFlightMax = 1_000
     /// The limit for the whole setup of a connection.
     static let setupMax = Duration.seconds(60)
@@ -47,18 +47,18 @@ final class PeerConnection {
     var backoff = PeerBackoff()
     /// Called when an established connection, or an attempt, ends.
     var disconnected: ((CloseReason) -> Void)?
-    /// Called when a connection has told what the other side speaks.
+    /// Called with the peer's API versions when a connection's setup completes.
     var negotiated: ((PeerVersions) -> Void)?
 
     private enum State {
         case idle
         case connecting(any Connection)
-        /// Asked in this version what the other side speaks.
+        /// An ApiVersions request of `version` is in flight.
         case asking(any Connection, correlationID: Int32, version: Int16)
         case loggingIn(any Connection, PeerVersions, ClientLogin)
         case open(any Connection, PeerVersions)
     }
-    /// When the session is to be renewed.
+    /// The time at which the connection must re-authenticate.
     private var renewalAt = Instant.distantFuture
     private var state = State.idle
     private var setupTimer: TimerID?
@@ -80,7 +80,7 @@ final class PeerConnection {
         var timer: TimerID
         let encode: (Int16) throws(EncodeError) -> SharedBytes
         let finish: (Result<SharedBytes, PeerError>, Int16) -> Void
-        /// In which version it was sent; nil while it waits.
+        /// The API version in which the request was sent, or nil while it is queued.
         var sentIn: Int16?
         var sentAt = Instant.zero
     }
@@ -104,8 +104,8 @@ final class PeerConnection {
         if case .open = state { true } else { false }
     }
 
-    /// Sends `request` in the newest of `versions` that the other side offers; `completion` runs on this loop
-    /// exactly once.
+    /// Sends `request` in the newest of `versions` that the peer supports. `completion` runs exactly once, on this
+    /// loop.
     func send<Request: RequestMessage>(
         _ request: Request, versions: ClosedRange<Int16>, timeout: Duration,
         completion: @escaping (Result<Request.Response, PeerError>) -> Void
@@ -160,11 +160,11 @@ final class PeerConnection {
         return nextCorrelationID
     }
 
-    /// Sends what waits for the versions; what cannot be sent fails and is gone.
+    /// Sends the queued requests. A request that has no supported version or cannot be encoded fails and is removed.
     private func sendWaiting(on connection: any Connection, _ offered: PeerVersions) {
         var frames: [OutgoingPiece] = []
         var refused: [(request: InFlight, error: PeerError)] = []
-        // What was sent before stands in front.
+        // The requests that were already sent are at the front of the list.
         var index = (waiting.lastIndex { $0.sentIn != nil } ?? -1) + 1
         while index < waiting.count {
             switch Self.frame(of: waiting[index], offered) {
@@ -214,7 +214,7 @@ final class PeerConnection {
             return
         }
         backoff.requestTimedOut()
-        // Answers come in order: one that does not come blocks all behind it, so the connection goes.
+        // Responses arrive in order, so a missing one blocks all later ones. Close the connection.
         abandon(.timedOut)
     }
 
@@ -287,7 +287,7 @@ final class PeerConnection {
         endSecondAttempt()
     }
 
-    /// Fails what is in flight and forgets the connection.
+    /// Closes the connection and fails all pending requests.
     func close() { abandon(.disconnected(.closedLocally)) }
 
     private func abandon(_ error: PeerError) {
@@ -390,7 +390,7 @@ extension PeerConnection: ConnectionHandler {
         sendWaiting(on: connection, offered)
     }
 
-    // MARK: Logging in
+    // MARK: Authentication
 
     private func logIn(on connection: any Connection, _ offered: PeerVersions) {
         guard let login = security.login else {

@@ -13,11 +13,11 @@ enum PeerError: Error, Equatable {
     case unencodable(EncodeError)
     /// The other node offers none of the versions that this one can use.
     case unsupportedVersion(ApiKey)
-    /// The other node does not let this one in.
+    /// SASL authentication with the other node failed.
     case notLoggedIn(LoginFailure)
     /// The address leads to another node or cluster than the expected one.
     case wrongPeer(NodeIdentity.Mismatch)
-    /// `inFlightMax` requests wait already.
+    /// `inFlightMax` requests are already queued or in flight.
     case tooManyRequests
 }
 

@@ -3,8 +3,8 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// What another node speaks, as its answer to ApiVersions told (KIP-35). Nodes of a cluster may be of
-/// different builds, so nothing is sent in a version that the other side has not offered.
+/// The API versions that another node supports, from its ApiVersions response (KIP-35). The nodes of a cluster may run
+/// different builds, so requests use only versions that the peer has advertised.
 struct PeerVersions: Hashable, Sendable {
     private var offered: [ApiKey: ClosedRange<Int16>] = [:]
     /// Nil if the peer does not report its identity.
@@ -18,23 +18,23 @@ struct PeerVersions: Hashable, Sendable {
         }
     }
 
-    /// The versions offered of an API; nil for none.
+    /// The supported versions of an API, or nil if the peer does not support it.
     subscript(_ key: ApiKey) -> ClosedRange<Int16>? { offered[key] }
 
-    /// The newest of `wanted` that is offered too.
+    /// Returns the newest version in `wanted` that the peer supports.
     func best(of wanted: ClosedRange<Int16>, for key: ApiKey) -> Int16? {
         guard let offered = offered[key], offered.overlaps(wanted) else { return nil }
         return min(offered.upperBound, wanted.upperBound)
     }
 
-    // MARK: The question
+    // MARK: ApiVersions request
 
     static let newestQuestion = ApiVersionsRequest.validVersions.upperBound
 
-    /// The name by which nodes know each other's connections before more has come.
+    /// The client software name by which a node recognizes another node's connection from its first request.
     static let softwareName = "martlet"
 
-    /// With the name of who asks.
+    /// An ApiVersions request with this node's client software name and version.
     static var question: ApiVersionsRequest {
         var request = ApiVersionsRequest()
         request.clientSoftwareName = softwareName
@@ -56,12 +56,12 @@ struct PeerVersions: Hashable, Sendable {
 
     enum Answer: Equatable {
         case versions(PeerVersions)
-        /// The peer is older than the question.
+        /// The peer does not support the request's version. Retry with the given one.
         case askAgain(Int16)
         case unusable(DecodeError)
     }
 
-    /// Reads the answer to a question of `version`: a frame without its length.
+    /// Decodes the response to an ApiVersions request of `version`. `frame` excludes the length prefix.
     static func read(_ frame: SharedBytes, to version: Int16) -> Answer {
         do throws(DecodeError) {
             let answer = try ApiVersionsResponse.negotiated(version: version, from: frame).message

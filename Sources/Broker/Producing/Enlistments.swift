@@ -5,18 +5,20 @@ internal import Ports
 internal import ProducerState
 internal import Transactions
 
-/// A producer's part of a transaction on its way into a partition.
+/// A request to verify that a partition is part of a producer's transaction, or to add it to the transaction.
 struct EnlistingWish: Equatable, Sendable {
     let transactionalID: Identifier
     let producer: ProducerClaim
-    /// The producer leaves it to the leader to enlist the partition; others have done so, and the leader makes sure.
+    /// True if the leader must add the partition to the transaction. False if the producer has added it and the leader
+    /// only verifies that.
     let isLeaders: Bool
 }
 
-/// What waits until the coordinator of its transaction says that the partition takes part (KIP-890): otherwise nobody
-/// would end the transaction there, and read_committed consumers would wait for ever. Lives on the partitions' loop.
+/// Holds a transaction's first batch until the transaction coordinator confirms that the partition was added (KIP-890),
+/// like Kafka's `AddPartitionsToTxnManager`. This prevents hanging transactions, which would block `read_committed`
+/// consumers forever. Confined to the partitions' event loop.
 ///
-/// Only the first batch of a transaction asks; what its producer sends meanwhile waits behind it.
+/// Only the first batch of a transaction triggers a request. Later batches from the same producer queue behind it.
 final class Enlistments {
     private struct Key: Hashable {
         let partition: PartitionKey
@@ -26,17 +28,17 @@ final class Enlistments {
     private struct Held {
         let wish: EnlistingWish
         let partition: TopicPartition
-        /// Until when the coordinator is asked again, if it cannot tell yet.
+        /// The deadline for retrying after retriable coordinator errors.
         let deadline: Instant
-        /// How often it could not tell.
+        /// The number of retriable errors so far.
         var failures = 0
-        /// What came of the producer since: also of a predecessor or successor of the one that the question is about.
+        /// The queued batches of this producer ID. They may have an older or newer epoch than the one being verified.
         var waiting: [(wish: EnlistingWish, body: (ErrorCode) -> Void)]
-        /// A transaction of the producer has ended here since the question: the answer may be of before.
+        /// True if a marker for this producer was appended after the request was sent, so the response may be stale.
         var isOvertaken = false
     }
 
-    /// Mostly the end of the transaction before is only on its way.
+    /// The initial retry backoff. It is short because the previous transaction is usually just about to complete.
     private static let firstPause = Duration.milliseconds(2)
 
     private unowned let shard: Shard
@@ -44,7 +46,7 @@ final class Enlistments {
 
     init(_ shard: Shard) { self.shard = shard }
 
-    /// Whether `body` must wait; it is run with what the coordinator says, if so.
+    /// Returns true if the batch must wait for the coordinator. In that case `body` is called later with the result.
     func hold(
         _ wish: EnlistingWish, for partition: Partition, _ body: @escaping (ErrorCode) -> Void
     ) -> Bool {
@@ -66,7 +68,7 @@ final class Enlistments {
         return true
     }
 
-    /// The end of a producer's transaction is about to be appended.
+    /// Invalidates a verification in flight because a transaction marker for the producer is about to be appended.
     func ended(_ producer: ProducerID, in partition: PartitionKey) {
         held[Key(partition: partition, producer: producer)]?.isOvertaken = true
     }
@@ -98,7 +100,7 @@ final class Enlistments {
                 upTo: shard.brokerSettings.duration("add.partitions.to.txn.retry.backoff.ms"))
         held[key]?.failures += 1
         guard next <= one.deadline else {
-            // Every producer sends again what it is told this about, and looks for no other leader.
+            // All producers retry NOT_ENOUGH_REPLICAS without looking for another leader.
             release(key, .notEnoughReplicas)
             return
         }
@@ -113,7 +115,7 @@ final class Enlistments {
                 body(code)
                 continue
             }
-            // The answer is not about them.
+            // The response does not cover this batch, so it needs its own verification.
             guard let partition = shard.partitions[key.partition] else {
                 body(.notLeaderOrFollower)
                 continue
@@ -122,7 +124,8 @@ final class Enlistments {
         }
     }
 
-    /// The coordinator moves, or ends the transaction before.
+    /// Returns true for retriable errors: the coordinator is moving or unreachable, or is completing the previous
+    /// transaction.
     private static func isPassing(_ code: ErrorCode) -> Bool {
         let passing: Set<ErrorCode> = [
             .concurrentTransactions, .coordinatorLoadInProgress, .coordinatorNotAvailable,
@@ -133,12 +136,13 @@ final class Enlistments {
 }
 
 extension Shard {
-    /// First version whose producers leave it to the leader to enlist partitions (KIP-890).
+    /// The first Produce version in which the leader adds the partition to the transaction implicitly (KIP-890).
     static let enlistingProduce: Int16 = 12
-    /// First version whose producers know TRANSACTION_ABORTABLE.
+    /// The first Produce version whose clients understand TRANSACTION_ABORTABLE.
     private static let abortableProduce: Int16 = 11
 
-    /// Whether a part of a transaction must wait for its coordinator; it is appended afterwards, if so.
+    /// Returns true if a transactional batch must wait for its coordinator. It is appended once the coordinator
+    /// confirms.
     func holds(_ part: ProducePart, of batch: ProduceBatch, for partition: Partition) -> Bool {
         guard let wish = part.wish else { return false }
         return transactions.enlistments.hold(wish, for: partition) { [unowned self] code in

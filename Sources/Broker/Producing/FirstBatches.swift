@@ -2,18 +2,17 @@ internal import Bytes
 internal import Model
 internal import Records
 
-/// Producers whose first batch for a partition came by a connection and is not acknowledged yet.
+/// The producers on one connection whose first batch for a partition has not been acknowledged yet.
 ///
-/// A producer sends several batches ahead. If the first is refused for a passing reason (the topic is not known
-/// here yet, the leader is still another, too few replicas are in sync) and the second comes when that is over,
-/// a log that has never seen the producer would take the second, as Kafka's does; and librdkafka counts the
-/// first as delivered with it. So while the first is not acknowledged, the log must have it before it takes
-/// another (docs/differences-from-kafka.md).
+/// A producer has several batches in flight. The first can fail with a retriable error (unknown topic, not yet leader,
+/// not enough replicas) that clears before the second arrives. A log without state for the producer would accept the
+/// second batch, as Kafka does, and librdkafka would then count the first as delivered. To prevent that loss, the log
+/// must contain an unacknowledged first batch before it accepts a later one (docs/differences-from-kafka.md).
 struct FirstBatches {
-    /// Batches remembered for a connection. Those beyond are treated as Kafka does.
+    /// The maximum number of batches tracked per connection. Further batches get Kafka's behavior.
     static let limit = 10_000
 
-    /// One producer on one partition, whose topic the request has named or given the id of.
+    /// A producer and a partition. The topic is identified by name or by ID, as in the request.
     struct Key: Hashable {
         let topic: Identifier
         let topicID: UUID
@@ -23,25 +22,25 @@ struct FirstBatches {
 
     private var open: Set<Key> = []
 
-    /// Notes a batch that begins at `sequence`. Answers whether the log must know its producer.
+    /// Records a batch that starts at `sequence`. Returns true if the log must already have state for its producer.
     mutating func mustBeKnown(_ key: Key, sequence: Int32) -> Bool {
         guard sequence == 0 else { return open.contains(key) }
         if open.count < Self.limit { open.insert(key) }
         return false
     }
 
-    /// The first batch of this producer is in the log.
+    /// Stops tracking a producer whose first batch has been appended.
     mutating func acknowledged(_ key: Key) { open.remove(key) }
 }
 
 extension RecordBatchHeader {
-    /// The header of a producer's batch with sequence numbers; nil for any other bytes.
+    /// Returns the header of a batch that has a producer ID and sequence numbers, or nil for any other bytes.
     static func numbered(_ bytes: SharedBytes) -> RecordBatchHeader? {
         do throws(RecordBatchError) {
             let header = try RecordBatchHeader(bytes)
             return header.hasProducerID ? header : nil
         } catch {
-            // The validation of the batch tells what is wrong with it.
+            // Batch validation reports the error later.
             return nil
         }
     }

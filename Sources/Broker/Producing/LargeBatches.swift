@@ -3,12 +3,13 @@ internal import Ports
 internal import Records
 internal import Synchronization
 
-/// Batches that are large when they are unpacked: a quarter of a megabyte can hold hundreds, and take a second.
+/// Per-partition queues for batches that are too large to decompress on the event loop. A 256 KiB batch can expand to
+/// hundreds of megabytes and take a second to validate.
 ///
-/// They are checked on the thread of their directory that may take long, one after the other, and what comes behind
-/// them for the same partition waits. The same queues hold the parts that exceed the `AppendAllowance` of a turn.
+/// The log directory's background thread validates such batches one at a time, and later batches for the same partition
+/// wait. The same queues hold the parts that exceed the `AppendAllowance` of a turn.
 struct LargeBatches {
-    /// What is unpacked on the partition's loop.
+    /// The largest decompressed size, in bytes, that is validated on the partition's event loop.
     static let unpackedMin = 4 << 20
 
     typealias Entry = (part: ProducePart, batch: ProduceBatch)
@@ -137,7 +138,7 @@ extension Shard {
         }
     }
 
-    /// Checks a large batch on another thread, and appends it then.
+    /// Validates a large batch on the directory's background thread, then appends it on the event loop.
     func checkElsewhere(_ part: ProducePart, of batch: ProduceBatch, for partition: Partition) {
         largeBatches.open(part.key)
         largeBatches.setValidating(true, part.key)

@@ -2,14 +2,14 @@ internal import Model
 internal import ProducerState
 internal import Records
 
-/// Producers that were told to send a batch again, by partition. Lives on the partitions' loop.
+/// Tracks, per partition, the producers whose last batch failed with a retriable error. Confined to the partitions'
+/// event loop.
 ///
-/// A producer has up to five batches under way. If the first is refused for a passing reason (this broker does not
-/// know yet that it leads, too few replicas are in sync) and the second comes when that is over, the log finds a gap
-/// before the second. Kafka says so: OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka then raises its epoch and numbers anew
-/// whatever is not acknowledged, in all partitions: what a former leader has written there, and could not
-/// acknowledge, is written twice. So a batch that was sent before its producer could hear of a refusal is refused
-/// for the same reason (docs/differences-from-kafka.md).
+/// A producer has up to five batches in flight. The first can fail with a retriable error (not yet leader, not enough
+/// replicas) that clears before the second arrives. The log then finds a sequence gap, for which Kafka returns
+/// OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka responds by bumping its epoch and renumbering the unacknowledged batches of
+/// all partitions, which duplicates records that a previous leader wrote but could not acknowledge. To avoid that,
+/// batches that were already in flight get the same retriable error as the first (docs/differences-from-kafka.md).
 struct PassingRefusals {
     /// One producer on one partition.
     struct Key: Hashable {
@@ -19,22 +19,23 @@ struct PassingRefusals {
 
     private struct Refusal {
         let reason: ErrorCode
-        /// How many batches may still come that were sent before it was heard.
+        /// The number of further batches that the producer may have sent before it received the error.
         var behind = PassingRefusals.behindMax
     }
 
-    /// Batches that a producer sends without an answer to the first.
+    /// The maximum number of batches in flight behind the first.
     static let behindMax = ProducerEntry.batchesMax - 1
-    /// Producers remembered; with one more all are forgotten, and treated as Kafka does.
+    /// The maximum number of tracked producers. Exceeding it clears all entries, and those producers get Kafka's
+    /// behavior.
     static let limit = 10_000
 
     private var open: [Key: Refusal] = [:]
 
     var isEmpty: Bool { open.isEmpty }
 
-    /// The producer's batch was refused for `reason`; answers what it is told.
+    /// Records that the producer's batch was rejected with `reason`, and returns the error code to send.
     ///
-    /// - Parameter isBehindFirst: its first batch came before this one, and the log has never had it.
+    /// - Parameter isBehindFirst: True if the producer's first batch arrived before this one but was never appended.
     mutating func refused(
         _ key: Key, for reason: ErrorCode, isBehindFirst: Bool = false
     ) -> ErrorCode {
@@ -55,12 +56,13 @@ struct PassingRefusals {
         open[key] = refusal
     }
 
-    /// The log has taken a batch of the producer: there is no gap.
+    /// Clears the producer's entry after one of its batches was appended, which shows that there is no sequence gap.
     mutating func taken(_ key: Key) { open[key] = nil }
 }
 
 extension Shard {
-    /// What the sender of a part is told that was refused.
+    /// Returns the result to send for a rejected part. A sequence error caused by an earlier retriable error is
+    /// replaced with that error.
     func answer(_ outcome: ProduceOutcome, to part: ProducePart) -> ProduceOutcome {
         guard let key = PassingRefusals.Key(part) else { return outcome }
         let isBehindFirst = part.mustBeKnown && part.wish?.isLeaders != true
@@ -69,7 +71,7 @@ extension Shard {
         return .failure(told, "a batch before it was refused for a moment")
     }
 
-    /// The log has taken a part.
+    /// Records that the log accepted `part`.
     func noteTaken(_ part: ProducePart) {
         guard !passingRefusals.isEmpty, let key = PassingRefusals.Key(part) else { return }
         passingRefusals.taken(key)
@@ -77,7 +79,7 @@ extension Shard {
 }
 
 extension PassingRefusals.Key {
-    /// Nil for records without a producer's numbers.
+    /// Returns nil for records without a producer ID and sequence numbers.
     fileprivate init?(_ part: ProducePart) {
         guard let header = RecordBatchHeader.numbered(part.records) else { return nil }
         self.init(partition: part.key, producer: header.producerID)

@@ -4,7 +4,7 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// What became of one partition's records in a Produce request.
+/// The result of a Produce request for one partition.
 struct ProduceOutcome: Sendable {
     struct RecordError: Sendable, Equatable {
         let batchIndex: Int32
@@ -13,12 +13,12 @@ struct ProduceOutcome: Sendable {
 
     var error: ErrorCode = .none
     var baseOffset: Offset = .none
-    /// Only with log-append time.
+    /// Set only if the topic uses `LogAppendTime`.
     var logAppendTime: Timestamp = .none
     var logStartOffset: Offset = .none
     var recordErrors: [RecordError] = []
     var message: String?
-    /// Told with NOT_LEADER_OR_FOLLOWER (KIP-951).
+    /// The leader hint that accompanies NOT_LEADER_OR_FOLLOWER (KIP-951).
     var currentLeader: FetchAnswer.Leader?
 
     static func failure(_ error: ErrorCode, _ message: String? = nil) -> ProduceOutcome {
@@ -36,29 +36,30 @@ enum Acknowledgement: Int16, Sendable {
     case all = -1
 }
 
-/// One partition's part of a Produce request, on its way to the partition's loop.
+/// One partition's part of a Produce request, which is passed to that partition's event loop.
 struct ProducePart: Sendable {
     /// Position in the operation's list of outcomes.
     let index: Int
     let key: PartitionKey
     let records: SharedBytes
-    /// The log must know the producer, or the batch is not its first: see `FirstBatches`.
+    /// True if the log must already have state for the producer, because its first batch is unacknowledged. See
+    /// `FirstBatches`.
     var mustBeKnown = false
-    /// A coordinator's batch may be of a transaction.
+    /// True if a coordinator wrote the batch. Such a batch may be transactional without verification.
     var isCoordinators = false
-    /// A producer's batch in a transaction: whose coordinator must know of the partition.
+    /// The verification that a producer's transactional batch needs from its transaction coordinator.
     var wish: EnlistingWish?
-    /// It does.
+    /// True once the coordinator has confirmed that the partition is part of the transaction.
     var isEnlisted = false
-    /// The end of a transaction instead of records.
+    /// A transaction marker to append instead of `records`.
     var end: TransactionEnd?
-    /// What was found elsewhere, of a batch that is large when it is unpacked.
+    /// The result of background validation, for a batch that was too large to decompress on the event loop.
     var checked: Result<ValidatedBatch, BatchRejection>?
 
     /// True if the part has left its partition's queue in `LargeBatches` and must not be queued again.
     var isDequeued = false
 
-    /// How much work the records are, in bytes of plain ones: those that are packed count 64 times.
+    /// The estimated processing cost in uncompressed bytes. Each compressed byte counts as 64.
     var weight: Int {
         guard records.count >= RecordBatchHeader.size else { return records.count }
         let bits: Int16 = records.integer(at: RecordBatchHeader.At.attributes)
@@ -67,11 +68,12 @@ struct ProducePart: Sendable {
     }
 }
 
-/// How a producer's transaction ends in a partition, as its coordinator says.
+/// A transaction marker that a transaction coordinator writes to a partition.
 struct TransactionEnd: Sendable, Equatable {
     let producerID: ProducerID
     let producerEpoch: Int16
-    /// The epoch was raised for the marker (KIP-890): records that bear it are of a later transaction.
+    /// True if the producer epoch was bumped for this marker (KIP-890). Records with that epoch belong to a later
+    /// transaction.
     var hasOwnEpoch = false
     let marker: EndTransactionMarker
 }
@@ -85,8 +87,8 @@ struct ProduceBatch: Sendable {
     let operation: LoopBound<ProduceOperation>
 }
 
-/// A Produce request under way: gathers the outcomes of its partitions, which live on several loops, and
-/// answers when the last is there. Lives on the connection's loop.
+/// A Produce request in progress. It collects the partition results from their event loops and completes when the last
+/// one arrives. Confined to the connection's event loop.
 final class ProduceOperation {
     private var outcomes: [ProduceOutcome?]
     private var missing: Int
@@ -112,9 +114,10 @@ final class ProduceOperation {
     }
 }
 
-/// Records appended with acks=all that are not committed yet. Lives on the partition's loop.
+/// An append that is waiting to be committed before it is acknowledged, similar to Kafka's `DelayedProduce`. Confined
+/// to the partition's event loop.
 final class ProduceWaiter {
-    /// Committed when the high watermark is at or above this.
+    /// The records are committed when the high watermark reaches this offset.
     let requiredOffset: Offset
     let index: Int
     let operation: LoopBound<ProduceOperation>
@@ -133,8 +136,8 @@ final class ProduceWaiter {
         self.outcome = outcome
     }
 
-    /// Reports the outcome, or `failure` instead. A second call is ignored: a deadline and a commit may
-    /// meet in one turn.
+    /// Reports the outcome, or `failure` if given. A second call is ignored, because a timeout and a commit can occur
+    /// in the same loop iteration.
     func finish(failure: ErrorCode? = nil) {
         guard !isDone else { return }
         isDone = true
@@ -147,8 +150,8 @@ final class ProduceWaiter {
 }
 
 extension Shard {
-    /// The weight of records that one thread has checked and written in about half a millisecond. Waking others for
-    /// their share would cost up to a tenth more, so they are left asleep if this loop has nothing else to do.
+    /// The record weight that one thread validates and writes in about half a millisecond. Up to this weight, other
+    /// threads are not woken if this loop is otherwise idle, because waking them would cost up to 10% more.
     private static let soonWritten = 1 << 20
 
     /// Hands the parts of a request to the loops that own their partitions.

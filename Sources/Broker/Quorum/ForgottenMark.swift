@@ -1,7 +1,7 @@
 internal import Ports
 
-/// An empty file, `.martlet_forgotten`, beside the metadata log of a controller that has lost some of it to damage, and
-/// has not all of it again. As long as it is there the controller votes for nobody, nor stands.
+/// The marker file `.martlet_forgotten`, which records that a controller lost part of its metadata log to corruption
+/// and has not caught up yet. While this empty file exists, the controller neither votes nor becomes a candidate.
 struct ForgottenMark: Sendable {
     private static let name = ".martlet_forgotten"
 
@@ -15,7 +15,7 @@ struct ForgottenMark: Sendable {
 
     var path: String { "\(directory)/\(Self.name)" }
 
-    /// For an operator.
+    /// An explanation of the marker for operators.
     var meaning: String {
         "damage has taken a part of the metadata log, and this controller does not vote before it has that again from "
             + "the others. If most controllers say so, none is elected: remove \(path) where logEnd is highest, and "
@@ -24,9 +24,9 @@ struct ForgottenMark: Sendable {
 
     var isThere: Bool { fileSystem.exists(path) }
 
-    /// Blocks on the disk.
+    /// Creates the marker. Blocks on disk I/O.
     func write() throws(FileError) { try fileSystem.leaveMark(Self.name, in: directory) }
 
-    /// It may come back after a loss of power, and go then.
+    /// Deletes the marker without a sync. If it reappears after a power loss, the controller deletes it again.
     func remove() throws(FileError) { try fileSystem.remove(path) }
 }

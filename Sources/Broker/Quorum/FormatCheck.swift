@@ -1,13 +1,13 @@
 internal import InternalRecords
 internal import Metadata
 
-/// Finds that metadata was written by newer software (KIP-1170): at a level whose records this version may not
-/// know. To go on would mean to misunderstand some of it.
+/// A check for metadata written by a newer version (KIP-1170). The node must not continue with such metadata, because
+/// it could misinterpret the records.
 ///
-/// Only the two levels that rule the format are looked at: what another feature's level means is asked by
-/// whoever serves it.
+/// The check covers only `metadata.version` and `kraft.version`, which determine the format. Other features are checked
+/// by the components that implement them.
 enum FormatCheck {
-    /// What is too new in these records; nil if nothing is.
+    /// Returns a description of the first unsupported feature level in `records`, or nil if there is none.
     static func newness(of records: [MetadataRecord]) -> String? {
         for record in records {
             guard case .featureLevel(let level) = record else { continue }

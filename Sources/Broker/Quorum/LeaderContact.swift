@@ -1,16 +1,15 @@
 internal import Model
 
-/// What this node knows at first hand of the quorum's leader that it follows, or followed last: whether the
-/// connection to it broke, with nothing heard from it since.
+/// The state of this node's connection to the current or most recent quorum leader. It records whether the connection
+/// broke and no response has arrived since.
 ///
-/// A connection that never carried an answer does not count, nor does an attempt that fails: only what
-/// worked can break.
+/// Only a connection that has carried a response counts as broken. Failed connection attempts are ignored.
 struct LeaderContact: Equatable, Sendable {
     private var leader: BrokerID?
     private var isHeard = false
     private var brokenSince: Instant?
 
-    /// The quorum has a leader.
+    /// Starts to track `leader`, unless it is already tracked.
     mutating func follows(_ leader: BrokerID) {
         guard leader != self.leader else { return }
         self = LeaderContact()
@@ -29,7 +28,7 @@ struct LeaderContact: Equatable, Sendable {
         brokenSince = now
     }
 
-    /// The leader that was lost, if it was. Told once: what comes after is another story.
+    /// Returns the leader whose connection broke, if any, and resets the state so that the loss is reported only once.
     mutating func takeLost() -> LostLeader? {
         guard let leader, let since = brokenSince else { return nil }
         self = LeaderContact()

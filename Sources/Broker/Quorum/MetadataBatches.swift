@@ -7,11 +7,11 @@ internal import Raft
 internal import Records
 internal import Wire
 
-/// Why stored metadata could not be read.
+/// An error in reading stored metadata.
 enum MetadataBatchError: Error, Equatable {
     case batch(RecordBatchError)
     case record(Offset, DecodeError)
-    /// A record without a value, or a voter that no set may hold.
+    /// An invalid batch, such as one with a record that has no value or with an invalid voter.
     case malformed(Offset)
     case unreadable(Offset, LogError)
     /// A snapshot without its footer.
@@ -32,12 +32,12 @@ extension MetadataBatchError: CustomStringConvertible {
     }
 }
 
-/// Metadata records to batches and back.
+/// The conversion between metadata records and record batches.
 enum MetadataBatches {
-    /// Bytes of one batch; larger lists of records become several.
+    /// The maximum size of a batch in bytes. Larger lists of records are split into several batches.
     static let batchBytesMax = 8 << 20
 
-    /// Packs `records` into batches from `base` on, each in the version that every node can read.
+    /// Encodes `records` as batches that start at offset `base`, using record versions that every node can read.
     static func encode(
         _ records: [MetadataRecord], in versions: RecordVersions, from base: Offset, term: Term,
         timestamp: Timestamp
@@ -72,7 +72,7 @@ enum MetadataBatches {
         }
     }
 
-    /// One control batch with `records` from `base` on.
+    /// Encodes `records` as one control batch that starts at offset `base`.
     static func control(
         _ records: [(ControlRecordType, SharedBytes)], from base: Offset, term: Term,
         timestamp: Timestamp
@@ -88,7 +88,7 @@ enum MetadataBatches {
         return plain(builder)
     }
 
-    /// The metadata of a data batch; empty for a control batch.
+    /// Decodes the metadata records of a batch. A control batch yields no records.
     static func decode(_ batch: RecordBatchView) throws(MetadataBatchError) -> CommittedBatch {
         var records: [MetadataRecord] = []
         let header = batch.header
@@ -123,8 +123,8 @@ enum MetadataBatches {
         }
     }
 
-    /// What the mind must know of batches that were written. They follow each other without a gap: no checksum tells
-    /// of a flipped bit in an offset.
+    /// Summarizes the offsets, epochs and voter changes of `batches` for the Raft state machine. Verifies that the
+    /// offsets are contiguous, because the CRC does not cover the base offset.
     static func run(of batches: [RecordBatchView]) throws(MetadataBatchError) -> AppendedRun? {
         guard let first = batches.first, let last = batches.last else { return nil }
         var epochs: [OffsetAndEpoch] = []
@@ -164,7 +164,7 @@ enum MetadataBatches {
         }
     }
 
-    /// Splits bytes into batches; a tail that is cut off is left out.
+    /// Splits `bytes` into batches and verifies their CRCs. Ignores a truncated batch at the end.
     static func split(_ bytes: SharedBytes) throws(MetadataBatchError) -> [RecordBatchView] {
         var batches: [RecordBatchView] = []
         var sequence = RecordBatchSequence(bytes)
@@ -259,7 +259,7 @@ extension MetadataBatches {
         return value(record)
     }
 
-    /// Directory ids are told from kraft.version 1 on.
+    /// Encodes a LeaderChange record. It includes directory IDs from `kraft.version` 1 on.
     static func value(_ change: Raft.LeaderChange, kraftVersion: Int16) -> SharedBytes {
         let version: Int16 = kraftVersion > 0 ? 1 : 0
         var message = LeaderChangeMessage()

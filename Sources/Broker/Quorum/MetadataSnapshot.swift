@@ -6,22 +6,22 @@ internal import Raft
 internal import Records
 internal import Wire
 
-/// The content of a snapshot file (KIP-630): batches between a header and a footer, with the voters of its
-/// end among the control records.
+/// The contents of a snapshot file (KIP-630): record batches between a header and a footer. Its control records hold
+/// the voter set as of the snapshot's end offset.
 struct MetadataSnapshot: Sendable {
-    /// Offset after the last record it contains, and that record's epoch.
+    /// The offset after the last included record, and that record's epoch.
     let id: OffsetAndEpoch
     let records: [MetadataRecord]
     let membership: SnapshotMembership
-    /// When the last record it contains was written.
+    /// The timestamp of the last included record.
     let timestamp: Timestamp
-    /// Length of the file; 0 as long as it is not written.
+    /// The file size in bytes, or 0 until the file is written.
     var bytes: Int64 = 0
 
-    /// As the quorum's mind knows it.
+    /// The description of this snapshot that the Raft state machine uses.
     var file: LogShape.Snapshot { LogShape.Snapshot(id: id, bytes: bytes) }
 
-    /// Where the log stood.
+    /// The log position of the last included record.
     var position: MetadataPosition {
         MetadataPosition(
             lastOffset: id.offset - 1, term: Term(id.epoch.rawValue), timestamp: timestamp)
@@ -29,10 +29,11 @@ struct MetadataSnapshot: Sendable {
 }
 
 extension MetadataSnapshot {
-    /// Bytes at the beginning of a file that hold its header in any case.
+    /// The number of bytes at the start of a file that are guaranteed to contain the header.
     static let headerBytesMax = 64 << 10
 
-    /// Reads a snapshot's file, or one laid down by formatting, which may do without a footer.
+    /// Parses a snapshot file. Pass `needsFooter: false` for the bootstrap file written by formatting, which may lack a
+    /// footer.
     init(
         _ bytes: SharedBytes, id: OffsetAndEpoch, needsFooter: Bool = true
     ) throws(MetadataBatchError) {
@@ -43,7 +44,7 @@ extension MetadataSnapshot {
         var isWhole = false
         var next = Offset.zero
         for batch in try MetadataBatches.split(bytes) {
-            // What no checksum covers.
+            // Validate the epoch and the base offset, which the CRC does not cover.
             let isOfItsEpoch = batch.header.partitionLeaderEpoch == id.epoch || !needsFooter
             guard batch.header.baseOffset == next, isOfItsEpoch else { throw .malformed(next) }
             next = batch.header.nextOffset
@@ -69,8 +70,8 @@ extension MetadataSnapshot {
             timestamp: timestamp, bytes: Int64(bytes.count))
     }
 
-    /// When the last record was written that is in the snapshot which begins with `bytes`; nil if they do not
-    /// say.
+    /// Returns the last record's timestamp from the snapshot header at the start of `bytes`, or nil if there is no
+    /// header.
     static func timestamp(in bytes: SharedBytes) throws(MetadataBatchError) -> Timestamp? {
         guard let batch = try MetadataBatches.split(bytes).first, batch.isControl else {
             return nil
@@ -86,7 +87,7 @@ extension MetadataSnapshot {
         header.value.count >= 10 ? Timestamp(header.value.integer(at: 2)) : nil
     }
 
-    /// The versions that its own records allow: the one that says so comes first.
+    /// The record versions for the snapshot's own `metadata.version`, which is among its leading feature records.
     private var versions: RecordVersions {
         for record in records {
             guard case .featureLevel(let level) = record else { break }
@@ -96,7 +97,7 @@ extension MetadataSnapshot {
         return .newest
     }
 
-    /// The file's batches.
+    /// Encodes the snapshot as the batches of its file.
     func batches() -> [SharedBytes] {
         let term = Term(id.epoch.rawValue)
         var header = SnapshotHeaderRecord()

@@ -5,8 +5,9 @@ internal import Ports
 internal import Raft
 
 extension MetadataStore {
-    /// Opens a node's store. One of several controllers whose log is damaged in the middle drops the rest, and gets it
-    /// again from the others; it votes when it has. A single one has nobody to get it from, and does not start.
+    /// Opens the node's metadata store. If the log is corrupt in the middle, a controller truncates it there, fetches
+    /// the rest from the other voters, and does not vote until it has caught up. A sole voter has no other copy and
+    /// fails to start.
     static func open(
         in directory: String, _ configuration: NodeConfiguration, on fileSystem: any FileSystem,
         now: Timestamp
@@ -36,7 +37,7 @@ extension MetadataStore {
         return try open()
     }
 
-    /// Who votes, as far as can be told without the log.
+    /// Returns the voters from the newest snapshot, or else from the static configuration, without reading the log.
     private static func voters(
         _ configuration: NodeConfiguration, _ files: LogStorage.SnapshotStore
     ) throws(MetadataStoreError) -> [BrokerID] {

@@ -7,12 +7,12 @@ internal import Model
 internal import Ports
 internal import Raft
 
-/// Why the metadata directory could not be opened.
+/// An error in opening or reading the metadata directory.
 enum MetadataStoreError: Error, CustomStringConvertible {
     case log(LogError)
     case damaged(path: String, cause: String)
     case tooNew(path: String, newness: String)
-    /// The only controller's log is damaged in the middle.
+    /// The log of the only controller is corrupt in the middle.
     case hole(LogHole)
 
     var description: String {
@@ -31,20 +31,20 @@ enum MetadataStoreError: Error, CustomStringConvertible {
     }
 }
 
-/// The files of `__cluster_metadata-0`: the log, and beside it `quorum-state` and snapshots.
+/// The files of `__cluster_metadata-0`: the log, the `quorum-state` file and the snapshots.
 final class MetadataStore {
     let fileSystem: any FileSystem
-    /// The log directory that the metadata log lies in.
+    /// The log directory that contains the metadata log.
     let logDirectory: String
     let log: PartitionLog
-    /// What lies beside the log. May be used from any thread.
+    /// The snapshots and the `quorum-state` file. Safe to use from any thread.
     let files: LogStorage.SnapshotStore
     let forgotten: ForgottenMark
-    /// Room on the disk that is kept for this log.
+    /// The disk space reserved for the metadata log.
     var reserve: DiskReserve?
     /// A snapshot that is being received.
     private var download: SnapshotWriter?
-    /// Bytes of the last one that came to nothing: a disk without room for as many is not worth another attempt.
+    /// The size in bytes that the last failed download reached. A retry starts only if that much space is free.
     var roomWanted: Int64 = 0
 
     var directory: String { files.directory }
@@ -61,7 +61,7 @@ final class MetadataStore {
             log = try PartitionLog.open(
                 .metadata, topicID: .metadata, in: files.directory, configuration: segments,
                 on: fileSystem, now: now)
-            // Votes are counted by what is on disk.
+            // Flush the recovered log, because elections must be based on durable data.
             try log.flush()
             try files.sweep()
         } catch {
@@ -69,8 +69,8 @@ final class MetadataStore {
         }
     }
 
-    /// What formatting laid down beside the metadata log for the first leader of a new cluster; without
-    /// it a cluster begins at the newest levels.
+    /// Returns the bootstrap records that formatting stored for the first leader of a new cluster. Without a bootstrap
+    /// file, the cluster starts at the newest `metadata.version`.
     static func bootstrapRecords(
         in logDirectory: String, on fileSystem: any FileSystem
     ) throws(MetadataStoreError) -> [MetadataRecord] {
@@ -101,13 +101,13 @@ final class MetadataStore {
         return records
     }
 
-    /// Runs a write, on the reserve where the disk has no room.
+    /// Runs `write`, using the reserved space if the disk is full.
     func backed<Result>(_ write: () throws(LogError) -> Result) throws(LogError) -> Result {
         guard let reserve else { return try write() }
         return try reserve.backing(write)
     }
 
-    /// The last vote and term.
+    /// Reads the last persisted term and vote from `quorum-state`.
     func storedElection() throws(MetadataStoreError) -> ElectionState {
         let found: SharedBytes?
         do throws(LogError) {
@@ -138,7 +138,7 @@ extension MetadataStore {
         }
     }
 
-    /// Length of a snapshot's file.
+    /// Returns the size of a snapshot file in bytes.
     func size(of id: OffsetAndEpoch) throws(MetadataStoreError) -> Int64 {
         do throws(LogError) {
             let reader = try Self.reader(of: id, in: files)
@@ -171,7 +171,7 @@ extension MetadataStore {
         }
     }
 
-    /// Opens a snapshot that is known to be there.
+    /// Opens a snapshot that is expected to exist. Throws if it is missing.
     static func reader(
         of id: OffsetAndEpoch, in files: LogStorage.SnapshotStore
     ) throws(LogError) -> SnapshotReader {
@@ -183,7 +183,7 @@ extension MetadataStore {
         return reader
     }
 
-    /// Writes a snapshot durably and answers its length. Blocks on the disk; work for the flusher.
+    /// Writes a snapshot durably and returns its size. Blocks on disk I/O, so it must run on the flusher thread.
     static func write(
         _ snapshot: MetadataSnapshot, to files: LogStorage.SnapshotStore
     ) throws(LogError) -> Int64 {
@@ -192,7 +192,7 @@ extension MetadataStore {
             for batch in snapshot.batches() { try writer.append(batch) }
             try writer.freeze()
         } catch {
-            // The next attempt has another name.
+            // Delete the partial file, because the next attempt uses a different name.
             try writer.discard()
             throw error
         }
@@ -200,7 +200,7 @@ extension MetadataStore {
     }
 }
 
-// MARK: - A snapshot from the leader
+// MARK: - Snapshot downloads
 
 extension MetadataStore {
     func beginDownload(_ id: OffsetAndEpoch) throws(LogError) {
@@ -229,7 +229,7 @@ extension MetadataStore {
         }
     }
 
-    /// Whether one is being received: it may have been given up for want of room.
+    /// True while a download is in progress. A download may have been abandoned because the disk was full.
     var isDownloading: Bool { download != nil }
 
     func abandonDownload() throws(LogError) {
@@ -237,15 +237,15 @@ extension MetadataStore {
         try download?.discard()
     }
 
-    /// Hands over a snapshot that was received whole.
+    /// Ends a completed download and returns its writer.
     func finishDownload() -> SnapshotWriter {
         guard let received = download else { preconditionFailure("what is installed was received") }
         download = nil
         return received
     }
 
-    /// Makes what was received durable under its own name, if it is sound; else removes it. Blocks on the
-    /// disk; work for the flusher.
+    /// Validates a downloaded snapshot and makes it durable under its final name, or deletes it if it is invalid.
+    /// Blocks on disk I/O, so it must run on the flusher thread.
     static func adopt(
         _ received: SnapshotWriter, from files: LogStorage.SnapshotStore
     ) throws(MetadataStoreError) -> MetadataSnapshot {
@@ -274,7 +274,7 @@ extension MetadataStore {
 }
 
 extension LogConfiguration {
-    /// The metadata log's own rules: snapshots decide what of it may go, never its age.
+    /// The configuration of the metadata log. Time-based retention is off, because snapshots determine what is deleted.
     static var metadata: LogConfiguration {
         var configuration = LogConfiguration()
         configuration.tracksProducers = false

@@ -3,41 +3,43 @@ public import Metadata
 public import Model
 public import Raft
 
-/// Committed metadata, as the application sees it.
+/// A committed batch of metadata records, as delivered to a `QuorumListener`.
 public struct CommittedBatch: Sendable {
     /// Offset of the first record.
     public let baseOffset: Offset
-    /// Empty for control batches, whose offsets count too.
+    /// The records. Empty for a control batch, which still occupies offsets.
     public let records: [MetadataRecord]
-    /// Of the last record.
+    /// The position of the last record.
     public let position: MetadataPosition
 }
 
-/// Who is told what the quorum has agreed. All calls come on the metadata loop, in the order of the log.
+/// A receiver of committed metadata and leader changes, like Kafka's `RaftClient.Listener`. All calls occur on the
+/// metadata loop, in log order.
 public protocol QuorumListener: AnyObject {
-    /// A snapshot replaces everything told before.
+    /// Delivers a snapshot, which replaces all previously delivered state.
     func snapshotLoaded(_ records: [MetadataRecord], endingAt position: MetadataPosition)
-    /// Batches were committed; each is told once.
+    /// Delivers committed batches. Each batch is delivered once.
     func committed(_ batches: [CommittedBatch])
-    /// The quorum has another leader, another term, or none.
+    /// Reports a new leader, a new term, or the absence of a leader.
     func leadershipChanged(_ leadership: LeaderAndTerm, address: QuorumAddress?)
-    /// This node leads, and everything up to the start of its term has been told: it may decide.
+    /// Reports that this node is the leader and that all records of earlier terms have been delivered. The listener may
+    /// now append records.
     ///
-    /// - Parameter predecessor: what is known of the end of the leader before.
+    /// - Parameter predecessor: How the previous leadership ended, if known.
     func leadershipActive(in term: Term, after predecessor: LeaderEnd?)
 }
 
-/// How a leader of the quorum ended, where its successor did not have to wait for its silence.
+/// How the previous quorum leadership ended, in the cases that its successor detected without a timeout.
 public enum LeaderEnd: Equatable, Sendable {
-    /// It led, and answered heartbeats, until it stepped down then.
+    /// The leader responded to heartbeats until it stepped down at the given time.
     case steppedDown(Instant)
-    /// The connection to it broke.
+    /// The connection to the leader broke.
     case lost(LostLeader)
 }
 
 /// A leader of the quorum that this node followed until the connection to it broke.
 public struct LostLeader: Equatable, Sendable {
     public let id: BrokerID
-    /// When the connection broke.
+    /// The time at which the connection broke.
     public let since: Instant
 }

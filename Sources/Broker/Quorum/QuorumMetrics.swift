@@ -31,9 +31,9 @@ final class QuorumMetrics {
 
     private static let prospective = "\(RoleName.prospective)"
 
-    /// After each event: it must cost nothing.
+    /// Updates the gauges. The driver calls this after every event, so it must be cheap.
     func note(_ raft: Raft) {
-        // Who stands for election remembers a leader that it does not hear any more.
+        // A prospective candidate still remembers the leader that it lost contact with. Report no leader instead.
         let isHeard = state?.name != Self.prospective
         leader.set(Int64(isHeard ? raft.leadership.leader?.rawValue ?? -1 : -1))
         term.set(Int64(raft.term.rawValue))

@@ -3,7 +3,7 @@ internal import Model
 internal import Raft
 
 extension Raft.Configuration {
-    /// What the mind needs of a node's configuration.
+    /// Creates the Raft configuration from a node's configuration.
     init(
         _ configuration: NodeConfiguration, clusterID: String, _ directoryID: DirectoryID
     ) {

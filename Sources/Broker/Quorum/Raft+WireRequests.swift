@@ -2,20 +2,22 @@ internal import Model
 internal import Raft
 internal import WireMessages
 
-/// The quorum's requests between the mind's words and the wire's. All are about `__cluster_metadata-0`.
+/// The protocol versions of Raft requests. This file converts the requests between their `Raft` and wire types. All of
+/// them address `__cluster_metadata-0`.
 enum QuorumWire {
     static let topic = TopicPartition.metadata.topic
-    /// Pre-vote came with 2 (KIP-996).
+    /// Version 2 adds pre-vote (KIP-996).
     static let voteVersions: ClosedRange<Int16> = 2...2
-    /// Directory ids came with 1 (KIP-853).
+    /// Version 1 adds directory IDs (KIP-853).
     static let beginVersions: ClosedRange<Int16> = 1...1
     static let endVersions: ClosedRange<Int16> = 1...1
-    /// Directory ids came with 17, the high watermark with 18; both are tagged, and 15 names the replica as we do.
+    /// Version 17 adds directory IDs and version 18 the high watermark, both as tagged fields. The replica ID is in
+    /// `replicaState` from version 15 on.
     static let fetchVersions: ClosedRange<Int16> = 17...18
     static let fetchSnapshotVersions: ClosedRange<Int16> = 1...1
 }
 
-/// Where a node listens, as several requests say it.
+/// A listener endpoint, which several request types define with the same fields.
 protocol WireEndpoint {
     init()
     var name: String { get set }
@@ -60,7 +62,7 @@ extension VoteRequest {
         topics = [data]
     }
 
-    /// Nil if the request is about anything but the metadata partition.
+    /// The equivalent Raft request, or nil unless the request addresses exactly the metadata partition.
     var quorumRequest: Raft.Request? {
         guard topics.count == 1, topics[0].topicName == QuorumWire.topic,
             topics[0].partitions.count == 1, topics[0].partitions[0].partitionIndex == 0
@@ -135,7 +137,7 @@ extension EndQuorumEpochRequest {
             topics[0].partitions.count == 1, topics[0].partitions[0].partitionIndex == 0
         else { return nil }
         let partition = topics[0].partitions[0]
-        // v0 names ids only.
+        // Version 0 lists only node IDs.
         var successors = partition.preferredCandidates.map {
             ReplicaKey(BrokerID($0.candidateID), DirectoryID($0.candidateDirectoryID))
         }
@@ -171,7 +173,7 @@ extension FetchRequest {
         topics = [topic]
     }
 
-    /// Nil if the request is about anything but the metadata partition.
+    /// Returns the equivalent Raft request, or nil unless the request addresses exactly the metadata partition.
     func quorumRequest(version: Int16) -> Raft.Request? {
         guard topics.count == 1, topics[0].partitions.count == 1,
             topics[0].partitions[0].partition == 0

@@ -4,7 +4,7 @@ internal import Raft
 internal import WireMessages
 
 extension Raft.Response.Standing {
-    /// From the ids of an answer and the endpoints told beside them.
+    /// Creates the leader information from a response's term, leader ID and node endpoints.
     fileprivate init(_ term: Int32, _ leader: Int32, _ endpoints: [(Int32, String, Int)]) {
         let id = leader >= 0 ? BrokerID(leader) : nil
         let found = endpoints.first { $0.0 == leader }

@@ -3,13 +3,14 @@ internal import Raft
 internal import Wire
 internal import WireMessages
 
-/// KIP-853's requests between the mind's words and the wire's.
+/// The protocol versions of the voter change requests (KIP-853). This file converts them between their `Raft` and wire
+/// types.
 extension QuorumWire {
-    /// The answer before the commit came with 1.
+    /// Version 1 allows a response before the change is committed.
     static let addVoterVersions: ClosedRange<Int16> = 1...1
     static let removeVoterVersions: ClosedRange<Int16> = 0...0
     static let updateVoterVersions: ClosedRange<Int16> = 0...0
-    /// Ranges that begin at 0 are told from 4 on (KAFKA-17492).
+    /// ApiVersions reports features with a minimum level of 0 from version 4 on (KAFKA-17492).
     static let featuresVersions: ClosedRange<Int16> = 4...4
 }
 
@@ -69,7 +70,7 @@ extension RemoveRaftVoterResponse {
 }
 
 extension Raft.Response.ChangeResponse {
-    /// From an answer that does not say who leads.
+    /// Creates the result for a response type that carries no leader information.
     fileprivate init(_ error: ErrorCode, _ message: String?) {
         self.init(error: error, message: message, standing: .init(term: .zero, leader: nil))
     }
@@ -87,7 +88,7 @@ extension UpdateRaftVoterRequest {
         kRaftVersionFeature.maxSupportedVersion = update.voter.supportedVersions.upperBound
     }
 
-    /// Nil if the range of versions is empty.
+    /// The equivalent Raft request, or nil if the `kraft.version` range is empty.
     var quorumRequest: Raft.Request? {
         let (low, high) = (
             kRaftVersionFeature.minSupportedVersion, kRaftVersionFeature.maxSupportedVersion
@@ -132,7 +133,7 @@ extension UpdateRaftVoterResponse {
 }
 
 extension ApiVersionsResponse {
-    /// What it tells the quorum's leader of a node that wants to vote.
+    /// The capabilities that the quorum leader checks before it adds the node as a voter.
     var quorumResponse: Raft.Response? {
         let levels = supportedFeatures.first { $0.name == "kraft.version" }
         let takesVotes = apiKeys.contains { $0.apiKey == ApiKey.vote.rawValue }

@@ -7,7 +7,7 @@ internal import Records
 internal import Telemetry
 
 extension RaftDriver {
-    /// Does one thing that the mind decided. What must wait for the disk suspends the driver.
+    /// Executes one effect of the Raft state machine. An effect that waits for the disk suspends the driver.
     func perform(_ effect: Raft.Effect) {
         switch effect {
         case .persist(let state): persist(state)
@@ -24,7 +24,7 @@ extension RaftDriver {
         case .truncate(let end): truncate(to: end)
         case .beginSnapshot, .writeSnapshot, .installSnapshot, .abandonSnapshot:
             performDownload(effect)
-        case .highWatermarkAdvanced: break  // told once nothing is left to perform
+        case .highWatermarkAdvanced: break  // `settle` delivers commits after all effects.
         case .remembers: forgetForgetting()
         case .leadershipChanged(let leadership):
             node.log.write(
@@ -42,7 +42,8 @@ extension RaftDriver {
 
     // MARK: Votes
 
-    /// Votes are durable before they leave the machine (Raft §5): nothing goes on until the file is.
+    /// Writes `quorum-state` and suspends the driver until the file is durable, because a vote must be persisted before
+    /// it is sent (Raft §5).
     private func persist(_ state: ElectionState) {
         let text = state.encoded(
             dataVersion: raft.log.voters.kraftVersion, voters: raft.voters.voters.map(\.key.id))
@@ -75,14 +76,14 @@ extension RaftDriver {
         }
     }
 
-    /// All that is committed is here again.
+    /// Deletes the data loss marker after this replica has recovered all committed records.
     private func forgetForgetting() {
         node.log.info("metadataIsWholeAgain", ["logEnd": store.log.logEndOffset.rawValue])
         flusher.perform { [mark = store.forgotten, log = node.log] in
             do throws(FileError) {
                 try mark.remove()
             } catch {
-                // The next start is as careful as this one was.
+                // This is safe. After a restart the node merely catches up again before it votes.
                 log.warn("markNotRemoved", ["path": mark.path, "cause": error])
             }
         }
@@ -109,7 +110,7 @@ extension RaftDriver {
         }
     }
 
-    /// A full disk changes nothing: whoever asked for the change is told.
+    /// Appends a voter set change. If the disk is full, the log stays unchanged and the requester receives an error.
     private func append(_ record: Raft.VotersRecord) {
         var controls: [(ControlRecordType, SharedBytes)] = []
         if let version = record.kraftVersion {
@@ -132,7 +133,7 @@ extension RaftDriver {
         }
     }
 
-    /// What a fetch brought. The leader's word is checked: order, checksums, epochs, control records.
+    /// Appends batches fetched from the leader after validating their offsets, checksums, epochs and control records.
     private func append(_ bytes: SharedBytes, at base: Offset, _ term: Term) {
         let run: AppendedRun
         do throws(MetadataBatchError) {
@@ -149,23 +150,23 @@ extension RaftDriver {
             try appendWhole(bytes)
             handleFirst { raft, now, effects in raft.appended(run, now: now, &effects) }
         } catch .unexpectedOffset, .epochGoesBack, .corruptBatch, .batchTooLarge {
-            // The leader's fault, not the disk's: nothing was written.
+            // The leader sent invalid data. The disk is healthy, and nothing was written.
             refuseFetched("the log refused what the leader sent")
         } catch  where error.isNoSpace {
-            // Even the reserve is used up: it is fetched again until there is room.
+            // The reserved space is exhausted too. The follower refetches the records until space is available.
             refuseFetched("\(error)")
         } catch {
             fail("\(error)")
         }
     }
 
-    /// Appends batches to the log: all of them, or none.
+    /// Appends batches atomically: either all of them are written or none.
     func appendWhole(_ bytes: SharedBytes) throws(LogError) {
         let log = store.log
         let (end, now) = (log.logEndOffset, loop.wallTime)
         do throws(LogError) {
             _ = try store.backed { () throws(LogError) in
-                // What a first attempt wrote before a segment ended is not written twice.
+                // A first attempt may have written some batches before a segment roll. Remove them to avoid duplicates.
                 if log.logEndOffset > end { try log.truncate(to: end, now: now) }
                 return try log.append(replicated: bytes, now: now)
             }
@@ -205,7 +206,7 @@ extension RaftDriver {
         }
     }
 
-    // MARK: Words for an operator
+    // MARK: Logging
 
     private func report(_ report: Raft.Report) {
         switch report {

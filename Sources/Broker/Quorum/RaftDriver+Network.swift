@@ -8,7 +8,7 @@ internal import Wire
 internal import WireMessages
 
 extension RaftDriver {
-    // MARK: Requests to others
+    // MARK: Outbound requests
 
     func send(
         _ id: Raft.RequestID, _ peer: Raft.Peer, _ address: QuorumAddress, _ request: Raft.Request
@@ -67,7 +67,7 @@ extension RaftDriver {
         _ request: Request, _ versions: ClosedRange<Int16>, _ id: Raft.RequestID, _ way: Way,
         _ translate: @escaping (Request.Response) -> Raft.Response?
     ) {
-        // The mind keeps its own time for requests; this one only cleans up behind it.
+        // The Raft state machine has its own request timeouts. This longer one only cleans up the connection.
         let timeout = max(raft.configuration.requestTimeout * 2, PeerConnection.transferMax)
         way.connection.send(request, versions: versions, timeout: timeout) { [weak self] result in
             guard let self else { return }
@@ -89,7 +89,8 @@ extension RaftDriver {
         }
     }
 
-    /// Nodes that were each formatted with an id of their own never form a quorum, and nothing else says why.
+    /// Tracks peers with a different cluster ID and logs each once. Nodes formatted with different IDs never form a
+    /// quorum, and no other message explains why.
     private func noteCluster(of way: Way, _ error: ErrorCode) {
         guard error == .inconsistentClusterId else {
             if !strangers.isEmpty { strangers[way.peer] = nil }
@@ -103,7 +104,7 @@ extension RaftDriver {
         node.log.error("otherCluster", ["cause": cause])
     }
 
-    /// What keeps this node from its quorum, if it is that.
+    /// A description of a cluster ID mismatch with a peer, or nil if there is none.
     var trouble: String? { strangers.keys.min().flatMap { strangers[$0] } }
 
     private func connection(to peer: Raft.Peer, at address: QuorumAddress) -> PeerConnection {
@@ -119,7 +120,7 @@ extension RaftDriver {
             clientID: "raft-client-\(node.configuration.nodeID.rawValue)", loop: loop,
             transport: node.world.transport, security: security)
         made.disconnected = { [weak self] reason in
-            // A broken connection is a hint that its node is gone; one closed here is none.
+            // A broken connection suggests that the peer is down, unless this node closed it.
             guard reason != .closedLocally, let self else { return }
             if case .replica(let id) = peer {
                 self.leaderContact.connectionBroke(to: id, at: self.loop.now)
@@ -132,10 +133,10 @@ extension RaftDriver {
         return made
     }
 
-    // MARK: Requests from others
+    // MARK: Inbound requests
 
-    /// Hands a request of another node to the mind. `answer` is called once, with records or snapshot bytes
-    /// beside the response where it carries them.
+    /// Passes another node's request to the Raft state machine. `answer` is called once with the response and, for
+    /// Fetch and FetchSnapshot, the record or snapshot bytes.
     func received(
         _ request: Raft.Request, clusterID: String?,
         answer: @escaping (Raft.Response, SharedBytes) -> Void
@@ -161,7 +162,7 @@ extension RaftDriver {
         answer(response, bytes)
     }
 
-    /// What a node that is down would say, if it could: the peer backs off and asks again.
+    /// Returns a BROKER_NOT_AVAILABLE response, which makes the peer back off and retry.
     private static func refusal(of request: Raft.Request) -> Raft.Response {
         let error = ErrorCode.brokerNotAvailable
         let standing = Raft.Response.Standing(term: .zero, leader: nil)

@@ -5,9 +5,9 @@ internal import Model
 internal import Raft
 internal import Records
 
-/// What lies on the disk at the start, put together for the mind.
+/// Recovery of the Raft state from disk at startup.
 extension RaftDriver {
-    /// What the mind must know of the log and the newest snapshot on disk.
+    /// Reads the log's offsets, epochs and voter history, and loads the newest snapshot.
     static func open(
         _ store: MetadataStore, _ configured: VoterSet
     ) throws(MetadataStoreError) -> (shape: LogShape, snapshot: MetadataSnapshot?) {
@@ -33,9 +33,9 @@ extension RaftDriver {
         return (shape, newest)
     }
 
-    /// Puts the log's beginning together with the snapshots beside it. A log from 0 on whose first voters are
-    /// known is read whole; any other begins at the oldest snapshot that lies in it, or, if it does not go on from
-    /// the newest, is of no use beside it.
+    /// Reconciles the start of the log with the snapshots. A log that starts at offset 0 with known initial voters is
+    /// read in full. Any other log starts at the oldest snapshot within its range. A log that does not continue the
+    /// newest snapshot is discarded.
     private static func restore(
         _ shape: inout LogShape, from store: MetadataStore, _ ids: [OffsetAndEpoch],
         newest: inout MetadataSnapshot?
@@ -76,11 +76,11 @@ extension RaftDriver {
         }
     }
 
-    /// Whether the log holds what `snapshot` ends with. A replica that was killed before it had dropped its log for a
-    /// snapshot of the leader's may have one that ends earlier, or whose records there were never committed.
+    /// Returns true if the log matches the end of `snapshot`. A replica that crashed while installing the leader's
+    /// snapshot may have a log that ends earlier, or that has uncommitted records at that offset.
     private static func continues(_ snapshot: OffsetAndEpoch, in log: PartitionLog) -> Bool {
         guard snapshot.offset <= log.logEndOffset else { return false }
-        // A log that begins there knows no epoch below.
+        // The epoch is nil if the log starts exactly at the snapshot's end.
         let epoch = log.epoch(at: snapshot.offset - 1)
         return epoch == nil || epoch == snapshot.epoch
     }

@@ -10,9 +10,9 @@ internal import Records
 internal import Telemetry
 internal import Wire
 
-/// The application's side: records become batches of the log.
+/// Appends by the controller, whose records are encoded as batches of the metadata log.
 extension RaftDriver {
-    /// Why records were not appended.
+    /// The reason why records were not appended.
     enum ProposeError: Error {
         case notLeader
         case overloaded
@@ -20,10 +20,10 @@ extension RaftDriver {
         case log(LogError)
     }
 
-    /// Appends records as the leader of `term` and answers the offset of the last. They are told by
-    /// `committed` once a majority holds them.
+    /// Appends records as the leader of `term` and returns the offset of the last one. The listener receives them
+    /// through `committed` once a majority has replicated them.
     ///
-    /// - Parameter versions: those that every node of the cluster reads.
+    /// - Parameter versions: The record versions that every node of the cluster can read.
     func propose(
         _ records: [MetadataRecord], versions: RecordVersions = .newest, in term: Term
     ) throws(ProposeError) -> Offset {
@@ -43,13 +43,13 @@ extension RaftDriver {
             handleFirst { raft, now, effects in raft.appended(run, now: now, &effects) }
             return run.end - 1
         } catch {
-            // A full disk, its reserve used up: the log is as it was, and the application may try again.
+            // A full disk is not fatal. The log is unchanged, and the caller may retry.
             if !error.isNoSpace { fail("\(error)") }
             throw .log(error)
         }
     }
 
-    /// Writes prepared batches at the log's end.
+    /// Appends encoded batches to the log.
     func write(_ batches: [SharedBytes]) throws(LogError) -> AppendedRun {
         var views: [RecordBatchView] = []
         let end = store.log.logEndOffset

@@ -5,9 +5,9 @@ internal import Ports
 internal import Raft
 internal import Telemetry
 
-/// Snapshots given to followers and taken from the leader. What waits for the disk runs on its thread.
+/// Snapshot transfer from the leader to followers. Blocking disk I/O runs on the flusher thread.
 extension RaftDriver {
-    // MARK: Given
+    // MARK: Sending
 
     func replyWithSnapshot(
         _ token: Raft.RequestToken, _ response: Raft.Response.FetchSnapshotResponse,
@@ -39,13 +39,13 @@ extension RaftDriver {
             reply(token, .fetchSnapshot(response), bytes)
             return
         }
-        // It went while it was asked for: the follower starts over with a Fetch.
+        // The snapshot was deleted during the transfer. The follower starts over with a Fetch request.
         let refusal = Raft.Response.FetchSnapshotResponse(
             error: .snapshotNotFound, standing: response.standing, id: response.id)
         reply(token, .fetchSnapshot(refusal), .empty)
     }
 
-    // MARK: Taken
+    // MARK: Receiving
 
     func performDownload(_ effect: Raft.Effect) {
         do throws(LogError) {
@@ -64,7 +64,7 @@ extension RaftDriver {
         }
     }
 
-    /// Even the reserve is used up: what was received makes room again.
+    /// Abandons the download and frees its space after the disk and the reserve have filled up.
     private func giveUpDownload(_ error: LogError) {
         do throws(LogError) {
             try store.abandonDownload()
@@ -74,7 +74,7 @@ extension RaftDriver {
         }
     }
 
-    /// The snapshot is fetched again after a pause.
+    /// Rejects the download. The follower fetches the snapshot again after a backoff.
     private func refuse(_ cause: String) {
         node.log.write(
             .warn, "snapshotRefused", peer: store.directory,
@@ -82,7 +82,7 @@ extension RaftDriver {
         handleFirst { raft, now, effects in raft.snapshotRefused(now: now, &effects) }
     }
 
-    /// Checks and syncs what was received off the loop; the mind hears of nothing else meanwhile.
+    /// Validates and syncs the downloaded snapshot on the flusher thread. The driver is suspended in the meantime.
     private func install() {
         let received = store.finishDownload()
         suspend()

@@ -7,8 +7,8 @@ internal import Ports
 internal import Raft
 internal import Telemetry
 
-/// Own snapshots: the disk's thread writes the image, then the mind is told, then what they make superfluous
-/// goes (raft.md §7).
+/// Local snapshots (KIP-630). The flusher thread writes the image. The driver then notifies the Raft state machine and
+/// deletes obsolete snapshots and log segments.
 extension RaftDriver: SnapshotStore {
     var newestSnapshotEnd: Offset { raft.log.latestSnapshot?.id.offset ?? .zero }
 
@@ -25,17 +25,16 @@ extension RaftDriver: SnapshotStore {
         writeSnapshot(at: image.position, completion: completion) { image.snapshot() }
     }
 
-    /// What the disk's thread knows after it wrote a snapshot.
+    /// The result of writing a snapshot, passed back from the flusher thread.
     private struct Written: Sendable {
         let file: LogShape.Snapshot
-        /// Those on disk, oldest first, this one included.
+        /// All snapshots on disk, oldest first, including the new one.
         let all: [SnapshotRetention.Snapshot]
     }
 
-    /// Writes the records that give the state after everything up to `position`, which ends a batch that was
-    /// told.
+    /// Writes a snapshot of the state up to `position`, which must be the end of a batch delivered to the listener.
     ///
-    /// - Parameter records: called by the disk's thread.
+    /// - Parameter records: Returns the snapshot's records. Called on the flusher thread.
     func writeSnapshot(
         at position: MetadataPosition, completion: @escaping (Bool) -> Void,
         of records: @escaping @Sendable () -> [MetadataRecord]
@@ -64,7 +63,8 @@ extension RaftDriver: SnapshotStore {
         }
     }
 
-    /// One whose age cannot be read counts as old: a newer one is there.
+    /// Reads a snapshot's timestamp for retention. An unreadable one counts as expired, which is safe because a newer
+    /// snapshot exists.
     private static func aged(
         _ snapshot: LogShape.Snapshot, in files: LogStorage.SnapshotStore
     ) -> SnapshotRetention.Snapshot {
@@ -90,7 +90,7 @@ extension RaftDriver: SnapshotStore {
         guard !isStopped else { return }
         switch outcome {
         case .failure(let error):
-            // The log is whole without it, and another attempt comes.
+            // This is not fatal. The log still has all records, and the snapshot is retried.
             node.log.error("snapshotNotWritten", ["directory": store.directory, "cause": error])
             done(false)
         case .success(let written):
@@ -98,7 +98,7 @@ extension RaftDriver: SnapshotStore {
             node.log.info(
                 "snapshotWritten", ["offset": file.id.offset.rawValue, "bytes": file.bytes])
             handle { raft, _, _ in
-                // One of the leader's may have gone past it meanwhile.
+                // A newer snapshot from the leader may have been installed in the meantime.
                 if file.id.offset >= raft.log.start { raft.snapshotCreated(file) }
             }
             clean(written.all)
@@ -116,7 +116,7 @@ extension RaftDriver: SnapshotStore {
         let oldest = snapshots[count].id
         handle { [weak self] raft, _, _ in
             guard raft.log.snapshots.contains(where: { $0.id == oldest }) else { return }
-            // What the log does not hold durably yet, it still has to pass on to its own disk.
+            // Do not advance the log start beyond the durable end, because those records must still be flushed.
             guard oldest.offset > raft.log.start, oldest.offset <= raft.log.durableEnd else {
                 return
             }
@@ -125,7 +125,7 @@ extension RaftDriver: SnapshotStore {
         }
     }
 
-    /// Takes away the log below a snapshot, and the snapshots before it.
+    /// Deletes the log segments and the snapshots that precede `oldest`.
     private func cutLog(below oldest: OffsetAndEpoch) -> Bool {
         var removal: SegmentRemoval?
         do throws(LogError) {
@@ -145,7 +145,7 @@ extension RaftDriver: SnapshotStore {
                     throw LogError.file(error)
                 }
             } catch {
-                // They are found again at the next start; until then they only take room.
+                // The files are found again at the next startup. Until then they only use disk space.
                 log.warn("oldMetadataNotRemoved", ["cause": error])
             }
         }

@@ -10,17 +10,17 @@ internal import Records
 internal import Telemetry
 internal import Wire
 
-/// Performs what the quorum's mind decides: disk, network and time. Lives on the metadata loop.
+/// The driver of the `Raft` state machine, which executes its disk, network and timer effects. Together they correspond
+/// to Kafka's `KafkaRaftClient`. Confined to the metadata loop.
 ///
-/// The mind's rule is that effects are performed in order, each completed before the next, and that it hears
-/// of no event while one is left. So events and effects queue here: an event is given to the mind only when
-/// nothing is left to perform. Writing `quorum-state` takes the disk's time; meanwhile events wait
-/// (`eventsMax` of them, then connections stop being read).
+/// The state machine requires that its effects complete in order, and that it receives no event while an effect is
+/// pending. The driver therefore queues both. While `quorum-state` is being written, up to `eventsMax` events wait, and
+/// further requests are rejected.
 ///
-/// Appends are written at once and synced together: one sync at a time, begun at the end of a turn, so that
-/// everything written while one runs shares the next.
+/// Appends are written immediately and synced in groups. One sync runs at a time and starts at the end of a loop
+/// iteration. Everything written during a sync shares the next one.
 final class RaftDriver {
-    /// Events that may wait for an effect; beyond it requests are refused as if this node were down.
+    /// The most events that can be queued. Further requests fail with BROKER_NOT_AVAILABLE.
     static let eventsMax = 10_000
 
     typealias Event = (inout Raft, Instant, inout [Raft.Effect]) -> Void
@@ -31,18 +31,18 @@ final class RaftDriver {
     let flusher: any Flusher
     var raft: Raft
     weak var listener: (any QuorumListener)?
-    /// The node cannot go on: its metadata directory failed.
+    /// Called with a message when the metadata directory has failed and the node must stop.
     var failed: ((String) -> Void)?
 
     private var effects: [Raft.Effect] = []
     private var effectsDone = 0
     private var urgent: [Event] = []
     private var events: [Event] = []
-    /// An effect is being performed elsewhere: `resume` comes.
+    /// True while an effect runs on another thread. Its completion calls `resume`.
     private(set) var isSuspended = false
     private(set) var isRunning = false
     private var timer: (id: TimerID, at: Instant)?
-    /// When the mind last heard of an event, and so did all that was due.
+    /// The time of the last event passed to the state machine, which handled all deadlines up to then.
     private var toldAt = Instant.zero
     private var isSyncing = false
     private var isSyncArmed = false
@@ -54,15 +54,15 @@ final class RaftDriver {
     /// Present while this node has no working quorum leader.
     var outage: QuorumOutage?
     var outageTimer: TimerID?
-    /// Nodes that answer as those of another cluster, and what an operator is told of them.
+    /// The peers that reported a different cluster ID, each with a message for operators.
     var strangers: [Raft.Peer: String] = [:]
     var replies: [Raft.RequestToken: (Raft.Response, SharedBytes) -> Void] = [:]
     private var nextToken: UInt64 = 0
 
-    /// Everything below was told to the listener.
+    /// The offset below which all records have been delivered to the listener.
     private(set) var toldEnd: Offset = .zero
     private var activeTerm: Term?
-    /// Which snapshots are kept.
+    /// The retention policy for snapshots.
     var retention: SnapshotRetention
     private var handedOver: (() -> Void)?
     let metrics: QuorumMetrics
@@ -102,14 +102,14 @@ final class RaftDriver {
         handle { raft, now, effects in raft.start(now: now, &effects) }
     }
 
-    /// Gives the mind an event, now or when what is left to do is done.
+    /// Passes an event to the state machine after all pending effects and earlier events.
     func handle(_ event: @escaping Event) {
         events.append(event)
         run()
     }
 
-    /// An event that the effect being performed caused, or an append of the application's: the mind hears of it
-    /// before anything else happens.
+    /// Passes an event to the state machine ahead of all pending effects and events. Used for the result of the current
+    /// effect and for appends by the controller.
     func handleFirst(_ event: @escaping Event) {
         urgent.append(event)
         run()
@@ -122,11 +122,11 @@ final class RaftDriver {
         isRunning = true
         while !isSuspended, !isStopped, performNext() {}
         isRunning = false
-        // Nothing is left to perform: from here on the listener may come back with an append.
+        // No effects are pending, so the listener may now append from its callbacks.
         if !isSuspended { settle() }
     }
 
-    /// Takes one step; false if nothing is left.
+    /// Processes one event or effect. Returns false if none is left.
     private func performNext() -> Bool {
         if !urgent.isEmpty {
             tell(urgent.removeFirst())
@@ -147,7 +147,7 @@ final class RaftDriver {
         event(&raft, toldAt, &effects)
     }
 
-    /// Holds everything back until `resume`, while an effect is performed off the loop.
+    /// Pauses all processing until `resume`, while an effect runs on another thread.
     func suspend() { isSuspended = true }
 
     func resume() {
@@ -155,7 +155,7 @@ final class RaftDriver {
         run()
     }
 
-    /// What `ask` finds out of the mind: `inout`, for else Swift copies the whole mind to be asked.
+    /// Runs a query on the state machine. The parameter is `inout` because Swift would otherwise copy the whole state.
     func look<Answer>(_ ask: (inout Raft) -> Answer) -> Answer { ask(&raft) }
 
     private func settle() {
@@ -170,14 +170,14 @@ final class RaftDriver {
         }
     }
 
-    /// Runs `body` once nobody needs this replica any more, after `Raft.shutDown`.
+    /// Calls `body` once the quorum no longer needs this replica after `Raft.shutDown`.
     func whenHandedOver(_ body: @escaping () -> Void) {
         handedOver = body
         run()
     }
 
     private func scheduleDeadline() {
-        // Not after now: what has become due while an effect waited for the disk is still to be done.
+        // Use `toldAt`, not the current time, so that deadlines that passed during a disk wait still fire.
         let next = look { [toldAt] in $0.nextDeadline(after: toldAt) }
         if let timer {
             guard timer.at != next else { return }
@@ -237,12 +237,12 @@ final class RaftDriver {
         metrics.committed(loop.now - began, at: loop.now)
         raft.logSyncTook(loop.now - began)
         store.log.flushCompleted(ticket)
-        // From outside: an effect may be waiting for the disk, and must be done before the mind hears of this.
+        // Queue the event instead of using `handleFirst`, because an effect that waits for the disk must finish first.
         events.insert({ raft, now, effects in raft.synced(mark, now: now, &effects) }, at: 0)
         run()
     }
 
-    /// The metadata directory cannot be trusted: the node must stop.
+    /// Stops the driver and reports a fatal failure of the metadata directory.
     func fail(_ cause: String) {
         guard !isStopped else { return }
         isStopped = true
@@ -256,10 +256,10 @@ final class RaftDriver {
         peers = [:]
     }
 
-    // MARK: Telling
+    // MARK: Listener notifications
 
-    /// Reads what has been committed and tells it, only when nothing is left to perform: the listener may
-    /// append at once, which may commit more.
+    /// Reads newly committed batches and delivers them to the listener. This runs only when no effects are pending,
+    /// because the listener may append immediately, which may commit more records.
     private func tellCommitted() {
         guard !isTelling else { return }
         isTelling = true

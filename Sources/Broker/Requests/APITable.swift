@@ -1,11 +1,11 @@
 internal import Bytes
 internal import Wire
 
-/// One served API: dispatch, the ApiVersions answer and the metrics' names all derive from its entry.
+/// A supported API. Request dispatch, the ApiVersions response and the metric names all derive from these entries.
 struct APIEntry: Sendable {
     let key: ApiKey
     let versions: ClosedRange<Int16>
-    /// The lowest version that ApiVersions shows, where that is not the lowest that is served.
+    /// The lowest version that ApiVersions advertises. It can differ from the lowest version that the node accepts.
     let shownFrom: Int16
     let listeners: [ListenerKind]
     let handle: @Sendable (RequestScope) throws(DecodeError) -> Void
@@ -23,7 +23,7 @@ struct APIEntry: Sendable {
     }
 }
 
-/// The APIs this build serves. What is not in it is not advertised.
+/// The APIs that this build supports. ApiVersions advertises only the APIs in this table.
 struct APITable: Sendable {
     let entries: [APIEntry]
     private let byKey: [Int]

@@ -2,19 +2,20 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// A large frame that is on its way.
+/// A large request frame that has been received only in part.
 struct Arrival {
-    /// How long one may take while others wait for room: no client waits for longer for the answer.
+    /// The time after which a partial frame closes its connection if other requests are waiting for memory. A client's
+    /// own request timeout has expired by then.
     static let patience = Duration.seconds(30)
 
     let byteCount: Int
     let began: Instant
-    /// In the budget; else in line for it.
+    /// True if the frame is charged to the budget. False while the connection is queued for memory.
     var isCounted = false
 }
 
-/// What has not come whole takes memory too, and has a `RequestBudget` of its own: there, who has begun can always
-/// end, unless he takes too long while others wait.
+/// Memory accounting for partial frames, which have a separate `RequestBudget`. A frame that has been admitted can
+/// always finish, unless it exceeds `Arrival.patience` while other connections wait for memory.
 extension ClientConnection {
     func began(frameOf byteCount: Int, on connection: any Connection) {
         guard !isClosed, !mayBeNodes, let budget = server.arrivals else { return }
@@ -41,14 +42,14 @@ extension ClientConnection {
         regulate()
     }
 
-    /// The frame has come, or the connection is closed.
+    /// Releases the memory of the partial frame. Called when the frame is complete or the connection has closed.
     func arrivalEnded() {
         guard let arrival else { return }
         self.arrival = nil
         if arrival.isCounted { server.arrivals?.give(arrival.byteCount) }
     }
 
-    /// One timer for all frames of the connection, which mostly come at once.
+    /// Arms the timeout check. All frames of a connection share one timer, because most frames complete quickly.
     private func watchArrivals() {
         guard !isWatchingArrivals, let arrival else { return }
         isWatchingArrivals = true

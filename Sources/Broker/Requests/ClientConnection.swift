@@ -4,28 +4,27 @@ internal import Ports
 internal import Security
 internal import Wire
 
-/// A client's connection: frames become exchanges, and answers leave in the order of the requests.
+/// The server side of a client connection. It turns frames into `Exchange`s and sends the responses in request order.
 ///
-/// Requests of one connection are worked on at the same time; only the answers are held back until those
-/// before them have left (`protocol.md` §2). Partitions see the requests in order, because work posted to a
-/// loop keeps its order.
+/// Requests on one connection are processed concurrently. A response is held back until all earlier responses have been
+/// sent. Partitions receive the requests in order, because an event loop runs posted work in order.
 ///
-/// Back-pressure: with `inFlightMax` requests or `inFlightBytesMax` bytes of them unanswered, or `unsentMax`
-/// bytes not taken by the peer, the connection begins and reads nothing more until all are below their limits
-/// again. So it reads nothing while the node's `RequestBudget` is spent, unless it is another node's. What comes in
-/// one read may be thousands of requests: after `turnMax` others have theirs.
+/// Back-pressure: the connection stops reading and starting requests while it has `inFlightMax` requests in flight,
+/// `inFlightBytesMax` request bytes in flight, or `unsentMax` unsent response bytes. It also stops reading while the
+/// node's `RequestBudget` is exhausted, unless the peer is another node. One read can contain thousands of requests, so
+/// the connection yields the event loop after `turnMax`.
 ///
 /// Unread responses are charged to the node's `ResponseBudget`. Requests that arrive when the loop has used up its time
 /// slice wait in the `TurnScheduler`.
 final class ClientConnection: ConnectionHandler {
-    /// Requests of one connection worked on at once.
+    /// The maximum number of requests in flight on one connection.
     static let inFlightMax = 256
-    /// Bytes of requests of one connection worked on at once; the one that crosses the limit is still taken.
+    /// The maximum total size in bytes of the requests in flight. The request that crosses the limit is still accepted.
     static let inFlightBytesMax = 32 << 20
-    /// Answer bytes waiting for the peer.
+    /// The number of unsent response bytes at which the connection stops starting requests.
     static let unsentMax = 16 << 20
 
-    /// How long the requests of one read may keep the loop.
+    /// How long the requests from one read may occupy the event loop.
     private static let turnMax = Duration.milliseconds(2)
     private static let turnNanoseconds = turnMax.inMilliseconds * 1_000_000
     /// The size up to which a request of `latencySensitive` starts even if the loop's time slice is used up.
@@ -34,18 +33,18 @@ final class ClientConnection: ConnectionHandler {
         .produce, .fetch, .heartbeat, .consumerGroupHeartbeat, .apiVersions,
     ]
 
-    /// The broker whose heartbeats come by this connection.
+    /// The broker that sends its heartbeats on this connection, if any.
     var heartbeatOf: BrokerID?
-    /// Whether its fetches are a follower's.
+    /// True if the fetches on this connection come from a follower.
     var isFollowers = false
     let server: RequestServer
     let connection: any Connection
-    /// Answers by order of request; nil while not there yet.
+    /// The pending responses in request order. An element is nil while its request is in flight.
     private var slots: [Answer?] = []
     private var firstSlot: UInt64 = 0
-    /// Bytes of the requests begun and not answered.
+    /// The total size in bytes of the requests in flight.
     var inFlightBytes = 0
-    /// Bytes of answers that wait for those before them.
+    /// The total size in bytes of the completed responses that are waiting for earlier responses.
     var waitingBytes = 0
     /// The memory of the responses in the send queue.
     var unread = UnreadResponses()
@@ -55,10 +54,10 @@ final class ClientConnection: ConnectionHandler {
     /// Whether the last requests took `turnMax` or longer to start.
     private var isExpensive = false
     private var isReading = true
-    /// In line for room in the node's budget.
+    /// True while the connection is queued for memory in the node's `RequestBudget`.
     private var isInLine = false
-    /// Whether it is another node's, as its requests tell; nil until more has come than the question with which nodes
-    /// begin.
+    /// True if the requests show that the peer is another node. Nil while the peer has sent only ApiVersions and SASL
+    /// requests.
     var isNodes: Bool? {
         didSet {
             guard let provisionalPool else { return }
@@ -71,30 +70,30 @@ final class ClientConnection: ConnectionHandler {
     }
     /// Set while the connection exceeds a limit and has not yet proven to be a broker's.
     weak var provisionalPool: ProvisionalConnections?
-    /// The client has used up its quota until then.
+    /// The time until which the client is throttled for exceeding its quota.
     private var mutedUntil = Instant.zero
-    /// Requests that have been read and not begun.
+    /// Requests that have been read but not started.
     private var held: [SharedBytes] = []
     private var isGoingOn = false
-    /// The large frame that is on its way.
+    /// The large frame that is currently being received, if any.
     var arrival: Arrival?
     var isWatchingArrivals = false
     private(set) var isClosed = false
-    /// The request being begun is the last of those that have come.
+    /// True if no other received request follows the one that is being started.
     private var isBeginningLast = false
-    /// Fetches that wait for records.
+    /// Fetch requests that are waiting for records.
     private var parkedFetches: [any ParkedFetch] = []
-    /// First batches of producers that came by this connection.
+    /// Tracks the first batch of each producer on this connection until that batch is acknowledged.
     var firstBatches = FirstBatches()
     var usage = ConnectionUsage()
-    /// Who the client is.
+    /// The client's principal and authentication state.
     var identity: ClientIdentity
-    /// Its login was refused: nothing more is heard.
+    /// True after authentication has failed. The connection then ignores all further requests.
     private(set) var isRefused = false
-    /// The name under which share sessions know this connection, once it has carried one.
+    /// The ID by which share sessions refer to this connection. Nil until the connection opens a share session.
     var shareConnection: UInt64?
 
-    /// - Parameter identity: of a connection that has come from another loop.
+    /// - Parameter identity: The existing identity of a connection that has moved from another event loop.
     init(server: RequestServer, connection: any Connection, _ identity: ClientIdentity? = nil) {
         self.server = server
         self.connection = connection
@@ -106,7 +105,8 @@ final class ClientConnection: ConnectionHandler {
 
     var peer: String { connection.peer }
 
-    /// Who asks, as `User:ann`: who has logged in, or, where nobody does, whom the certificate names, if there is one.
+    /// Returns the client's principal, such as `User:ann`. On a SASL listener it is the authenticated user. On other
+    /// listeners it derives from the client certificate, if there is one.
     func principal() throws(RequestError) -> Identifier {
         if let known = identity.principal { return known }
         let subject = identity.login == nil ? connection.peerSubject : nil
@@ -118,7 +118,7 @@ final class ClientConnection: ConnectionHandler {
         return found
     }
 
-    /// The client's address as groups show it. Every heartbeat asks for it.
+    /// The client's host in the format of group descriptions. Cached because every heartbeat needs it.
     private(set) lazy var shownHost = PeerAddress.shownHost(of: peer)
 
     func connected(_ connection: any Connection) {}
@@ -163,7 +163,7 @@ final class ClientConnection: ConnectionHandler {
             }
     }
 
-    /// Whether another request may begin, as far as this connection's own are concerned.
+    /// True if the limits and the quota of this connection allow another request to start.
     private var mayBegin: Bool {
         slots.count < Self.inFlightMax && inFlightBytes < Self.inFlightBytesMax
             && connection.unsentByteCount + waitingBytes < Self.unsentMax
@@ -178,7 +178,7 @@ final class ClientConnection: ConnectionHandler {
             || !server.responses.isFull
     }
 
-    /// Begins what has been read, in a turn of its own.
+    /// Schedules the held requests to start in a later turn of the event loop.
     private func goOnSoon() {
         guard !isGoingOn else { return }
         isGoingOn = true
@@ -193,7 +193,8 @@ final class ClientConnection: ConnectionHandler {
         take(frames, isScheduled: true)
     }
 
-    /// Has the connection live on the loop of `shard`, where its one request is begun anew. False if it has others.
+    /// Moves the connection to the event loop of `shard` and restarts the request in `frame` there. Returns false if
+    /// the connection has other pending requests.
     func move(to shard: LoopBound<Shard>, with frame: SharedBytes) -> Bool {
         guard isBeginningLast, slots.count == 1, !isClosed else { return false }
         let (listener, table, identity) = (server.listener, server.table, identity)
@@ -231,18 +232,18 @@ final class ClientConnection: ConnectionHandler {
         }
     }
 
-    /// Keeps a fetch that may wait, so that it ends with the connection.
+    /// Registers a fetch that may wait for records, so that the fetch completes when the connection closes.
     func park(_ fetch: any ParkedFetch) {
         parkedFetches.removeAll { $0.isAnswered }
         parkedFetches.append(fetch)
     }
 
-    /// Answers the fetches that wait for records now: the answer to what came behind them may not pass them.
+    /// Completes all waiting fetches now. Responses are sent in order, so a waiting fetch would delay later requests.
     func makeWay() {
         for fetch in parkedFetches { fetch.interrupt() }
     }
 
-    /// The answer to the request in `slot`.
+    /// Stores the response to the request in `slot` and sends all responses that are ready.
     func answer(_ answer: Answer, to exchange: Exchange, slot: UInt64) {
         server.metrics.requestAnswered(
             exchange.header.apiKey, isFollower: isFollowers && exchange.header.apiKey == .fetch,
@@ -257,14 +258,14 @@ final class ClientConnection: ConnectionHandler {
         regulate()
     }
 
-    /// An answer to what was no request.
+    /// Queues output that has no corresponding request, such as a raw SASL token or a close.
     func place(_ answer: Answer) {
         guard !isClosed else { return }
         slots.append(answer)
         if slots.count == 1 { sendReady() } else { waitingBytes += answer.byteCount }
     }
 
-    /// Nothing that has come or will come is a request any more.
+    /// Stops reading and ignores all remaining frames. Called when authentication fails.
     func stopHearing() {
         isRefused = true
         regulate()
@@ -275,7 +276,7 @@ final class ClientConnection: ConnectionHandler {
         var sent = 0
         var memory = 0
         while sent < slots.count, let answer = slots[sent] {
-            // The first has not waited.
+            // The first response was never added to `waitingBytes`.
             let size = answer.byteCount
             if sent > 0 { waitingBytes -= size }
             memory += size
@@ -312,7 +313,7 @@ final class ClientConnection: ConnectionHandler {
         if !shouldRead { server.metrics.readingPaused() }
     }
 
-    /// Reads nothing from the client for so long, and begins nothing that it has sent (KIP-219).
+    /// Throttles the client: the connection neither reads nor starts requests for `length` (KIP-219).
     func mute(for length: Duration) {
         guard length > .zero, !isClosed else { return }
         mutedUntil = max(mutedUntil, connection.loop.now + length)
@@ -324,7 +325,7 @@ final class ClientConnection: ConnectionHandler {
         if connection.loop.now >= mutedUntil, !isClosed { regulate() }
     }
 
-    /// Whether the node has room for more requests; if not, the connection stands in line for it.
+    /// Returns true if the node's `RequestBudget` allows more requests. Otherwise queues the connection for memory.
     private func hasRoom() -> Bool {
         guard !isInLine else { return false }
         guard !mayBeNodes, let budget = server.budget, budget.isFull else { return true }
@@ -333,13 +334,13 @@ final class ClientConnection: ConnectionHandler {
         return !isInLine
     }
 
-    /// Other nodes are always read.
+    /// True if the peer is another node or claims to be one. Such connections are exempt from the `RequestBudget`.
     var mayBeNodes: Bool { isNodes ?? (identity.software.name == PeerVersions.softwareName) }
 
     private func letIn(by budget: RequestBudget) {
         isInLine = false
         regulate()
-        // Posted behind the read that this may have begun.
+        // Resume the next connection only after the read that `regulate` may have started.
         connection.loop.post { budget.letNextIn() }
     }
 
@@ -372,33 +373,33 @@ final class ClientConnection: ConnectionHandler {
     }
 }
 
-/// A fetch that may wait for records.
+/// A fetch request that may be waiting for records.
 protocol ParkedFetch: AnyObject {
-    /// Whether the client has its answer.
+    /// True once the fetch has produced its response.
     var isAnswered: Bool { get }
-    /// Answers now, with what there is: the client has sent another request behind it, or is gone.
+    /// Responds now with the available records, because the client has sent another request or has disconnected.
     func interrupt()
-    /// The process has ended, in a world that goes on: what would wake this fetch leads back to it.
+    /// Breaks the reference cycles between this fetch and its wake-up sources when a simulated process ends.
     func processEnded()
 }
 
-/// What becomes of a request.
+/// The outcome of a request: a response, no response, or a closed connection.
 enum Answer: Sendable {
-    /// A whole frame, length included.
+    /// A complete response frame, including the length prefix.
     case pieces([OutgoingPiece])
-    /// No answer at all: Produce with acks=0.
+    /// No response, as for Produce with acks=0.
     case none
-    /// Close the connection instead.
+    /// Closes the connection instead of responding.
     case close
 
-    /// Bytes of memory that it holds.
+    /// The estimated memory in bytes that the response holds.
     var byteCount: Int {
         guard case .pieces(let pieces) = self else { return 0 }
         return UnreadResponses.memory(of: pieces)
     }
 }
 
-/// Name and version a client gives of itself (KIP-511).
+/// The software name and version that a client reports in ApiVersions (KIP-511).
 struct ClientSoftware: Equatable, Sendable {
     let name: String
     let version: String

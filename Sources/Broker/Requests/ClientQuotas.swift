@@ -5,14 +5,15 @@ internal import Ports
 internal import Synchronization
 internal import Wire
 
-/// What clients use of their limits (KIP-13): a bucket for each who shares one. All loops draw on them together.
+/// The token buckets that enforce client quotas (KIP-13), like Kafka's `ClientQuotaManager`. Each quota entity has one
+/// bucket, which all event loops share.
 ///
-/// Clients choose their ids, so buckets that are full again are let go: they are as new ones would be. As many are left
-/// as clients that have used theirs in the last seconds.
+/// Clients choose their own IDs, so the number of entities is unbounded. A full bucket is equivalent to a new one and
+/// is therefore evicted. Only the buckets of recently active clients remain.
 final class ClientQuotas: Sendable {
     struct Key: Hashable {
         let limit: QuotaLimit
-        /// Nil for an address.
+        /// The quota entity. Nil for a quota on an IP address.
         var share: QuotaShare?
         var address = ""
     }
@@ -22,13 +23,13 @@ final class ClientQuotas: Sendable {
         var countMax = ClientQuotas.sweptFrom
     }
 
-    /// So many buckets are kept without a look at them.
+    /// The number of buckets above which full buckets are evicted.
     static let sweptFrom = 1_000
     private let state = Mutex(State())
 
     var count: Int { state.withLock { $0.buckets.count } }
 
-    /// Takes `amount` out, of what `rate` brings in `seconds` at most. Answers with how long the client must pause.
+    /// Consumes `amount` tokens and returns the throttle time. The bucket holds at most `rate * seconds` tokens.
     func take(
         _ amount: Double, of key: Key, rate: Double, seconds: Double, at now: Instant
     ) -> Duration {
@@ -38,7 +39,7 @@ final class ClientQuotas: Sendable {
         }
     }
 
-    /// Takes one out if there is one.
+    /// Consumes one token. Returns false if no token is available.
     func takeOne(of key: Key, rate: Double, seconds: Double, at now: Instant) -> Bool {
         withBucket(of: key, rate: rate, seconds: seconds, at: now) { bucket in
             guard bucket.left >= 1 else { return false }
@@ -66,13 +67,14 @@ final class ClientQuotas: Sendable {
 }
 
 extension Shard {
-    /// What a client may still save up: as Kafka's mean over its windows allows, which begins with a whole one missing.
+    /// The burst allowance, in seconds of quota. It matches Kafka's sampled rate, which starts with all quota windows
+    /// but one.
     private var quotaSeconds: Double {
         let windows = brokerSettings.int("quota.window.num")
         return Double(max(windows - 1, 1) * brokerSettings.int("quota.window.size.seconds"))
     }
 
-    /// Counts what a client wrote or read. Answers with how long it must pause.
+    /// Records the bytes that a client produced or fetched, and returns its throttle time.
     func charge(
         _ amount: @autoclosure () -> Int, to exchange: Exchange, _ limit: QuotaLimit
     ) -> Duration {
@@ -87,7 +89,7 @@ extension Shard {
             seconds: quotaSeconds, at: loop.now)
     }
 
-    /// The most that a consumer may read at once: what it could save up.
+    /// The maximum size in bytes of one fetch by this consumer, which is the burst allowance of its quota.
     func readingLimit(of exchange: Exchange) -> Int {
         guard image.hasQuotas,
             let found = image.quota(
@@ -96,8 +98,8 @@ extension Shard {
         return max(Int(saturating: found.value * quotaSeconds), 0)
     }
 
-    /// Why a connection may not stay; nil if it may, and is counted where it counts. Controllers are not bounded by
-    /// quotas.
+    /// Applies the connection rate quota and the connection limits to a new connection. Returns the reason to reject
+    /// it, or nil if it is admitted and counted. Controller listeners have no quotas.
     func refusal(ofConnectionFrom address: String, by listener: ListenerContext)
         -> ConnectionRejection?
     {
@@ -117,8 +119,8 @@ extension Shard {
 }
 
 extension NodeConfiguration {
-    /// Whether `max.connections` and its like are about a listener: not if it is the nodes' own, for clients must not
-    /// lock them out.
+    /// Whether `max.connections` and the related limits apply to `listener`. A dedicated inter-broker listener is
+    /// exempt, so that clients cannot lock out other brokers.
     func limitsConnections(to listener: ListenerContext) -> Bool {
         listener.kind == .broker
             && (listener.name != interBrokerListener || brokerListeners.count == 1)

@@ -4,35 +4,37 @@ public import Ports
 internal import Synchronization
 public import Wire
 
-/// One request and the way its answer goes. May be answered from any loop, once.
+/// The context of one request and the route for its response, like Kafka's `RequestContext`.
+///
+/// A handler must complete the exchange exactly once, and may do so from any event loop.
 public final class Exchange: Sendable {
-    /// Where the answer goes.
+    /// The destination of the response.
     enum Origin: Sendable {
-        /// Back to a client, in its place among the answers.
+        /// A client connection. `slot` is the position of the response in the request order.
         case connection(LoopBound<ClientConnection>, slot: UInt64)
-        /// Into the Envelope that a broker wrapped around it (KIP-590), without the length; nil if the
-        /// connection would have been closed instead.
+        /// The Envelope in which a broker forwarded the request (KIP-590). The closure receives the response without
+        /// its length prefix, or nil if the handler asked to close the connection.
         case envelope(@Sendable (SharedBytes?) -> Void)
     }
 
     public let header: RequestHeader
     /// The request's body, after the header.
     public let body: SharedBytes
-    /// Which listener it came by.
+    /// The listener that received the request.
     public let listener: ListenerContext
     /// `address:port` of the client.
     public let peer: String
     public let receivedAt: Instant
     let frame: SharedBytes
-    /// Who asks, as `User:ann`.
+    /// The client's principal, such as `User:ann`.
     let principal: Identifier
-    /// Whether he has logged in by a delegation token, which gives no right to tokens (KIP-48).
+    /// True if the client authenticated with a delegation token. Such a client may not use the token APIs (KIP-48).
     let isByToken: Bool
     private let origin: Origin
     private let redirected: (@Sendable () -> Void)?
-    /// What the frame is charged to, as long as this lives.
+    /// The budget to which the request frame is charged until this object is released.
     private let budget: RequestBudget?
-    /// What access rules change of the answer, and the exchange whose answer it is.
+    /// The amendment that adds authorization errors to the response, and the original exchange.
     private let amendment: (by: any AnyAmendment, of: Exchange)?
 
     /// The budget that a large response reserves its memory from.
@@ -41,7 +43,7 @@ public final class Exchange: Sendable {
     private let reservation: ResponseReservation?
     private let chargedEntryBytes = Atomic<Int>(0)
 
-    /// `redirected`: how a forwarded request is told that this controller is not the active one.
+    /// - Parameter redirected: For a forwarded request, notifies the broker that this controller is not active.
     init(
         header: RequestHeader, body: SharedBytes, frame: SharedBytes, listener: ListenerContext,
         peer: String, principal: Identifier = AccessRule.anonymous, isByToken: Bool = false,
@@ -66,7 +68,7 @@ public final class Exchange: Sendable {
         self.origin = origin
     }
 
-    /// The same request, whose answer is changed on its way out.
+    /// Creates an exchange for the same request that applies `amendment` to the response before sending it.
     init(_ whole: Exchange, amendedBy amendment: any AnyAmendment) {
         header = whole.header
         body = whole.body
@@ -103,8 +105,7 @@ public final class Exchange: Sendable {
 
     public var version: Int16 { header.requestApiVersion }
 
-    /// Answers with `response` in the request's version, or another where the protocol has it so. Encoding
-    /// happens on the caller's loop.
+    /// Encodes `response` on the caller's event loop and sends it. `version` defaults to the version of the request.
     public func respond(_ response: some ResponseMessage, version: Int16? = nil) {
         let response = amendment?.by.amend(response) ?? response
         do throws(EncodeError) {
@@ -181,7 +182,7 @@ public final class Exchange: Sendable {
         deliver(.close)
     }
 
-    /// Who asks, as limits name him: without the kind of his name.
+    /// The user name for quota lookups: the principal without its type prefix.
     var user: Identifier {
         principal.utf8.contains(UInt8(ascii: ":")) ? principal.principalName : principal
     }
@@ -189,20 +190,20 @@ public final class Exchange: Sendable {
     /// Whether the request came inside an Envelope.
     var isForwarded: Bool { redirected != nil }
 
-    /// Tells the broker that forwarded the request that another controller is active: it asks anew.
+    /// Returns NOT_CONTROLLER to the broker that forwarded the request, so that it retries at the active controller.
     func redirect() {
         guard let redirected else { preconditionFailure("only forwarded requests are redirected") }
         redirected()
     }
 
-    /// Answers with a whole frame, length included.
+    /// Sends a complete response frame, including the length prefix.
     public func respond(pieces: [OutgoingPiece]) { deliver(.pieces(pieces)) }
 
-    /// Ends the request without an answer (Produce with acks=0). If a part of it was refused, a closed connection is
-    /// all that can tell.
+    /// Completes the request without a response (Produce with acks=0). If authorization failed for part of the request,
+    /// this method closes the connection, which is the only way to signal the error.
     public func finishSilently() { deliver(amendment == nil ? .none : .close) }
 
-    /// Closes the client's connection instead of an answer.
+    /// Closes the client's connection instead of responding.
     public func closeConnection() { deliver(.close) }
 
     private func deliver(_ answer: Answer) {
@@ -222,9 +223,9 @@ public final class Exchange: Sendable {
     }
 }
 
-/// The listener a request came by: what it may ask and which addresses it is told.
+/// The listener that received a request. It determines the available APIs and the endpoints in responses.
 public struct ListenerContext: Hashable, Sendable {
-    /// Upper case.
+    /// The listener name, in upper case.
     public let name: String
     public let kind: ListenerKind
 

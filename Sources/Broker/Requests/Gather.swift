@@ -1,11 +1,11 @@
-/// Answers that come one by one, in any order, and are wanted together in the order asked. Lives on the loop that
-/// wants them.
+/// A collector for results that arrive in any order and are needed together in index order. Used on one event loop
+/// only.
 final class Gather<Answer> {
     private var answers: [Answer?]
     private var missing: Int
     private let finish: ([Answer]) -> Void
 
-    /// Calls `finish` when `count` answers are there; for none, at once.
+    /// Calls `finish` when `count` results have arrived, or immediately if `count` is zero.
     init(count: Int, finish: @escaping ([Answer]) -> Void) {
         answers = Array(repeating: nil, count: count)
         missing = count

@@ -5,22 +5,23 @@ internal import Model
 internal import Ports
 internal import Wire
 
-/// How many partitions a client may create and delete (KIP-599). The active controller counts them.
+/// The quota on the rate at which a client creates and deletes partitions (KIP-599), like Kafka's
+/// `ControllerMutationQuota`. The active controller enforces it.
 ///
-/// What goes too far is refused in versions that know THROTTLING_QUOTA_EXCEEDED. For older ones it is done, and
-/// they are told to pause.
+/// Request versions that support THROTTLING_QUOTA_EXCEEDED fail with that error when the quota is exhausted. Older
+/// versions succeed and receive a throttle time.
 struct MutationQuota {
     let isStrict: Bool
     private let quotas: ClientQuotas
     private let key: ClientQuotas.Key
     private let rate: Double
     private let seconds: Double
-    /// When the client asked.
+    /// The time of the request.
     private let now: Instant
 
-    /// Nil if the client is not bounded.
+    /// Returns nil if no quota applies to the client.
     ///
-    /// - Parameter version: the first in which clients know of refusals.
+    /// - Parameter version: The first request version that supports THROTTLING_QUOTA_EXCEEDED.
     init?(
         of exchange: Exchange, _ node: Node, _ driver: ControllerDriver,
         refusesFrom version: Int16
@@ -51,14 +52,14 @@ struct MutationQuota {
         self.now = now
     }
 
-    /// Counts partitions, unless those before went too far already and the client can be told.
+    /// Charges `partitions` to the quota. Returns false, without charging, if the quota is strict and already exceeded.
     func allows(_ partitions: Int) -> Bool {
         guard !isStrict || pause == .zero else { return false }
         _ = take(Double(partitions))
         return true
     }
 
-    /// How long the client must pause.
+    /// The client's current throttle time.
     var pause: Duration { take(0) }
 
     private func take(_ partitions: Double) -> Duration {
@@ -69,6 +70,6 @@ struct MutationQuota {
 extension MutationQuota? {
     func allows(_ partitions: Int) -> Bool { self?.allows(partitions) ?? true }
 
-    /// As answers tell it.
+    /// The value for the response's `throttle_time_ms` field.
     var throttleTimeMs: Int32 { Int32(clamping: self?.pause.inMilliseconds ?? 0) }
 }

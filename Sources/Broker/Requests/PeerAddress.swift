@@ -1,13 +1,13 @@
 internal import Bytes
 internal import Model
 
-/// What a peer's `address:port` says.
+/// Parsing and formatting of a peer's `address:port` string.
 enum PeerAddress {
     private static let colon = UInt8(ascii: ":")
 
-    /// The address without its port, if it has one, which names a class of peers in the log.
+    /// Returns the address without its port. The log uses it to group messages by peer.
     static func host(of peer: String) -> String {
-        // Bytes: many requests ask for it, and characters would be looked for one by one.
+        // Search the UTF-8 bytes, because many requests call this method and a search by `Character` is slow.
         if peer.utf8.first == UInt8(ascii: "[") {
             return String(peer.dropFirst().prefix { $0 != "]" })
         }
@@ -17,22 +17,22 @@ enum PeerAddress {
         return String(peer[..<port])
     }
 
-    /// The address as access rules name it: Kafka writes all eight groups of an IPv6 address.
+    /// Returns the host in the format of ACLs. Like Kafka, it writes all eight groups of an IPv6 address.
     static func ruleHost(of peer: String) -> Identifier {
         let host = host(of: peer)
         return Identifier(host.utf8.contains(colon) ? text(of: bytes(of: peer)) : host)
     }
 
-    /// The address as groups show it: behind a slash.
+    /// Returns the host in the format of group descriptions, with a leading slash.
     static func shownHost(of peer: String) -> Identifier { "/\(ruleHost(of: peer))" }
 
-    /// An IPv4 address as four bytes, an IPv6 address as sixteen; empty for anything else.
+    /// Returns 4 bytes for an IPv4 address, 16 bytes for an IPv6 address, and no bytes otherwise.
     static func bytes(of peer: String) -> SharedBytes {
         let bytes = InternetAddress.bytes(of: host(of: peer))
         return bytes.isEmpty ? .empty : SharedBytes(bytes)
     }
 
-    /// What `bytes(of:)` wrote, or another node: `unknown` for what is no address.
+    /// Formats an address in the encoding of `bytes(of:)`. Returns `unknown` unless it has 4 or 16 bytes.
     static func text(of bytes: SharedBytes) -> String {
         switch bytes.count {
         case 4:

@@ -1,16 +1,17 @@
 internal import Model
 
-/// Bounds a rate: what is used is taken out, and while nothing is left everybody waits.
+/// A token bucket that limits a rate. Callers consume tokens and must wait while the balance is negative.
 ///
-/// The last piece may be larger than what is left, and is paid for by waiting longer; so the mean is the rate, whatever
-/// the size of a piece.
+/// A caller may consume more tokens than remain and then waits longer. The average rate therefore holds for any request
+/// size.
 struct RateBucket {
-    /// Below zero: used ahead of time.
+    /// The number of available tokens. Negative if the bucket is overdrawn.
     var left: Double = 0
     private(set) var rate: Double = .infinity
     private var since = Instant.zero
 
-    /// Puts in what `rate` has brought since the last time, up to `seconds` of it. A new rate begins with a full one.
+    /// Adds the tokens accrued since the last call, up to `rate * seconds`. A change of `rate` resets the bucket to
+    /// full.
     mutating func fill(at now: Instant, rate: Double, seconds: Double) {
         if rate != self.rate {
             self = RateBucket(left: rate * seconds, rate: rate, since: now)
@@ -22,7 +23,7 @@ struct RateBucket {
         since = now
     }
 
-    /// Whether it is as a new one by now.
+    /// Whether the bucket has refilled completely by `now`.
     func isFull(at now: Instant, seconds: Double) -> Bool {
         var filled = self
         filled.fill(at: now, rate: rate, seconds: seconds)
@@ -32,7 +33,7 @@ struct RateBucket {
     /// The longest throttle time, which is the largest value of a response's `throttle_time_ms`.
     static let waitMax = Duration.milliseconds(Int32.max)
 
-    /// How long until something is left again, at most `waitMax`.
+    /// The time until the balance is no longer negative, at most `waitMax`.
     var wait: Duration {
         guard left < 0 else { return .zero }
         return min(.milliseconds(Int64(saturating: -left / rate * 1000)), Self.waitMax)

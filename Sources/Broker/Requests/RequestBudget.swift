@@ -1,27 +1,28 @@
 internal import Synchronization
 
-/// Bytes of requests that the node works on at once (`queued.max.request.bytes`), over all loops.
+/// The node-wide memory budget for requests in flight (`queued.max.request.bytes`). Safe to use from any thread.
 ///
-/// A request counts as long as its `Exchange` lives, waiting for replicas or for records included, because so
-/// long its bytes stay in memory. At the limit clients are not read any more; those who want to be wait in
-/// line, and are let in one after the other while there is room. The limit may be passed by what one read
-/// brings and by a connection's first read.
+/// A request is charged for the lifetime of its `Exchange`, including waits for replication or for records, because its
+/// bytes stay in memory that long. At the limit the node stops reading from clients. Their connections queue up and
+/// resume one at a time as memory becomes available. Usage can exceed the limit by the size of one read, and by the
+/// first read of a new connection.
 ///
-/// Other nodes are always read, for they make the room. So nobody waits in a circle: clients' requests wait for
-/// coordinators, markers, followers and controllers; coordinators and markers for followers; followers for nobody. What
-/// waits for other clients has a deadline. Each connection of a node may hold `ClientConnection.inFlightBytesMax` and
-/// one request more, whatever the limit.
+/// Connections from other nodes are always read, because their requests let client requests complete. This prevents
+/// deadlock: client requests wait for coordinators, transaction markers, followers and controllers; coordinators and
+/// markers wait for followers; and followers wait for nothing. A request that waits for other clients has a timeout.
+/// Regardless of the limit, each connection from a node may hold `ClientConnection.inFlightBytesMax` plus one request.
 final class RequestBudget: Sendable {
-    /// The limit where the setting leaves it open (-1).
+    /// The limit in bytes if `queued.max.request.bytes` is -1.
     static let standard = 256 << 20
 
     private struct State {
         var used = 0
-        /// The next to be let in first; the spent front is cut off when the line is empty.
+        /// The callbacks of the waiting connections, oldest first. Entries before `head` are removed when the queue
+        /// drains.
         var line: [(@Sendable () -> Void)?] = []
         var head = 0
 
-        /// Takes the next out of the line.
+        /// Dequeues the callback of the oldest waiting connection.
         mutating func next() -> (@Sendable () -> Void)? {
             guard head < line.count else { return nil }
             let resume = line[head]
@@ -43,14 +44,14 @@ final class RequestBudget: Sendable {
         self.limit = limit
     }
 
-    /// Bytes of the requests in hand.
+    /// The total size in bytes of the requests in flight.
     var used: Int { state.withLock { $0.used } }
 
     var isFull: Bool { used >= limit }
 
     func take(_ count: Int) { state.withLock { $0.used += count } }
 
-    /// Gives back what was taken, and lets the next in if there is room.
+    /// Releases `count` bytes and resumes the next waiting connection if usage is below the limit.
     func give(_ count: Int) {
         state.withLock { state in
             precondition(state.used >= count, "no more is given back than was taken")
@@ -59,14 +60,14 @@ final class RequestBudget: Sendable {
         letNextIn()
     }
 
-    /// Lets the next in line in, if there is room. Who was let in calls this once it has read.
+    /// Resumes the next waiting connection if usage is below the limit. A resumed connection calls this after its read.
     func letNextIn() {
         let resume = state.withLock { $0.used < limit ? $0.next() : nil }
         resume?()
     }
 
-    /// Stands in line: `resume` is called once, from any thread. False, without standing there, if there is room
-    /// now.
+    /// Queues `resume`, which is called once, on any thread, when memory is available. Returns false, without queuing,
+    /// if memory is available now.
     func standInLine(_ resume: @escaping @Sendable () -> Void) -> Bool {
         state.withLock { state in
             guard state.used >= limit else { return false }

@@ -4,27 +4,28 @@ internal import Ports
 internal import Telemetry
 internal import Wire
 
-/// A request that cannot even be answered: the connection is closed.
+/// An error for which the node cannot send a response and closes the connection instead.
 enum RequestError: Error, Equatable {
     case malformedHeader(DecodeError)
     case malformedBody(ApiKey, DecodeError)
     case unknownAPI(Int16)
-    /// No rule makes a user of the subject of the client's certificate.
+    /// No rule in `ssl.principal.mapping.rules` matches the subject of the client certificate.
     case namelessSubject(String)
     /// The listener does not serve the API, or not in that version.
     case notServed(ApiKey, version: Int16)
 }
 
-/// Takes requests apart and hands them to their handlers. One per listener and loop.
+/// The dispatcher that decodes request headers and calls the API handlers, like Kafka's `KafkaApis`. Each instance
+/// serves one listener on one event loop.
 final class RequestServer {
     let listener: ListenerContext
     let shard: Shard
     let metrics: NetworkMetrics
     let connections: ListenerMetrics
     let table: APITable
-    /// What requests are charged to; nil where they are not, because they make room for others.
+    /// The budget for requests in flight. Nil on controller listeners, because other requests wait for the controller.
     let budget: RequestBudget?
-    /// The same for what has not come whole.
+    /// The budget for partially received requests. Nil on controller listeners.
     let arrivals: RequestBudget?
     let responses: ResponseBudget
     let turns: TurnScheduler
@@ -43,7 +44,7 @@ final class RequestServer {
         turns = shard.turns
     }
 
-    /// Begins the request in `frame`. Throws what must close the connection.
+    /// Decodes the header in `frame` and dispatches the request. The caller must close the connection if this throws.
     func begin(
         _ frame: SharedBytes, from connection: ClientConnection, origin: Exchange.Origin,
         reservation: ResponseReservation? = nil
@@ -70,16 +71,16 @@ final class RequestServer {
     func dispatch(_ exchange: Exchange, connection: ClientConnection?) throws(RequestError) {
         let header = exchange.header
         guard let entry = table.entry(header.apiKey, on: listener.kind) else {
-            // ApiVersions is answered in every version, so only other APIs come here.
+            // ApiVersions gets a response in every version, so only other APIs can fail here.
             throw .notServed(header.apiKey, version: header.requestApiVersion)
         }
         guard entry.versions.contains(header.requestApiVersion) || header.apiKey == .apiVersions
         else {
             throw .notServed(header.apiKey, version: header.requestApiVersion)
         }
-        // A fetch counts when it is known who fetches.
+        // The Fetch handler counts its own requests, once it knows whether the sender is a follower.
         if header.apiKey != .fetch {
-            // ApiVersions comes in any version: those that are not spoken are counted as one.
+            // ApiVersions can arrive in any version. The metrics count all unsupported versions as -1.
             let isSpoken = entry.versions.contains(header.requestApiVersion)
             metrics.requestBegun(header.apiKey, version: isSpoken ? header.requestApiVersion : -1)
             connection?.makeWay()
@@ -148,28 +149,28 @@ final class RequestServer {
 }
 
 extension ApiKey {
-    /// Nodes and clients alike begin with it.
+    /// True for the handshake APIs, with which both nodes and clients begin a connection.
     fileprivate var isOfGreeting: Bool {
         self == .apiVersions || self == .saslHandshake || self == .saslAuthenticate
     }
 }
 
-/// What a handler may use while it begins a request: on the connection's loop.
+/// The context in which a handler starts a request. Valid only on the event loop of the connection.
 struct RequestScope {
     let exchange: Exchange
     let shard: Shard
     /// Nil for a request that came inside an Envelope.
     let connection: ClientConnection?
-    /// The request without what its client may not do.
+    /// The decoded request after authorization has removed the entries that the client may not access.
     var limitedRequest: (any RequestMessage)?
 
-    /// The request is one that only nodes send: the connection is read without room in the `RequestBudget`. That is not
-    /// for those whom access rules forbid to act as a node.
+    /// Marks the connection as another node's, which exempts it from the `RequestBudget`. Handlers of inter-node
+    /// requests call this. It has no effect if ACLs deny CLUSTER_ACTION to the client.
     func isByNode() {
         if access?.isAllowed(.clusterAction) != false { connection?.isNodes = true }
     }
 
-    /// Counts a fetch, of the follower or of a consumer.
+    /// Counts a Fetch request in the follower or consumer metrics.
     func countFetch(isFollower: Bool) {
         connection?.isFollowers = isFollower
         shard.metrics.network.requestBegun(
@@ -193,9 +194,11 @@ struct RequestScope {
     }
 }
 
-/// What kind of peer sends a length like that, for the log line.
+/// A diagnosis of an invalid frame length, for the log.
 enum InvalidFrame {
-    /// - Parameter isStranger: he has not logged in yet, where he must.
+    /// Returns the likely cause of the invalid `length`.
+    ///
+    /// - Parameter isStranger: True if the listener requires authentication and the client has not authenticated yet.
     static func guess(_ length: Int64, ofStranger isStranger: Bool) -> String {
         let bytes = (0..<4).map { UInt8(truncatingIfNeeded: length >> (24 - 8 * $0)) }
         if bytes[0] == 0x16, bytes[1] == 0x03 {
@@ -212,7 +215,7 @@ enum InvalidFrame {
 }
 
 extension RequestError {
-    /// One line for an operator.
+    /// A one-line description for the log.
     var explanation: String {
         switch self {
         case .malformedHeader(let error): "malformed request header: \(error)"

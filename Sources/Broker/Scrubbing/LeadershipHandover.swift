@@ -5,20 +5,22 @@ internal import Records
 internal import Replication
 internal import Telemetry
 
-/// A leader whose log has a hole looks for a member of the ISR that has the records there, and stands down in its
-/// favour: readers go to that one while the hole is filled. Lives on the partition's loop.
+/// A leadership transfer away from a leader whose log has a corrupt range. The leader looks for an ISR member with an
+/// intact copy of those records and proposes it as successor, so that clients can read there during the repair.
+/// Confined to the partition's event loop.
 ///
-/// Nobody whole, a controller that does not agree (Kafka's do not), none that answers in time: the leader stays.
+/// The leader stays if no replica is intact, if the controller rejects the change (as Kafka's controllers do), or on
+/// timeout.
 final class LeadershipHandover {
-    /// How long an agreed change may take to come back with the metadata.
+    /// The timeout for the proposed leader change to appear in the metadata.
     private static let patience = Duration.seconds(5)
 
     private let partition: Partition
-    /// Where the hole begins.
+    /// The first offset of the corrupt range.
     private let offset: Offset
     private unowned let shard: Shard
     private let reader: ReplicaReader
-    /// Members of the ISR that are still to be asked, the next one last.
+    /// The ISR members that have not been tried yet. The next one is last.
     private var candidates: [BrokerID]
     private var timer: TimerID?
     private let completion: () -> Void
@@ -38,7 +40,7 @@ final class LeadershipHandover {
         }.reversed()
     }
 
-    /// Asks the next candidate.
+    /// Fetches the corrupt range from the next candidate to check whether its copy is intact.
     func begin() {
         guard partition.leader != nil, let candidate = candidates.popLast() else { return end() }
         reader.read(from: offset, at: candidate) { [weak self] answer in
@@ -57,7 +59,7 @@ final class LeadershipHandover {
             try batch.checkCRC()
             return true
         } catch {
-            // It has a hole there too.
+            // The candidate's copy is corrupt too.
             return false
         }
     }
@@ -77,7 +79,7 @@ final class LeadershipHandover {
         }
     }
 
-    /// The leadership is over, or the controller has refused.
+    /// Ends the transfer because this replica is no longer the leader or the attempt has failed.
     func end() {
         guard !isDone else { return }
         isDone = true

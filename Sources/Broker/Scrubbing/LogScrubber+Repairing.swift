@@ -4,7 +4,8 @@ internal import Ports
 internal import Replication
 internal import Telemetry
 
-/// What is done about damage: a hole is noted, a leader stands down if another is whole, the segment is written anew.
+/// Handles corruption: records the corrupt range, transfers leadership to an intact replica if possible, and rewrites
+/// the segment.
 extension LogScrubber {
     func found(_ damage: SegmentScan.Damage, _ run: Run) {
         let partition = run.partition
@@ -46,13 +47,14 @@ extension LogScrubber {
         run.leaderEpoch = partition.assigned.leaderEpoch
         do throws(LogError) {
             let now = shard.loop.wallTime
-            // A compaction that is under way finds it too; the next round sees.
+            // No repair starts while a compaction is running. The compaction hits the corruption too, and the next
+            // round retries.
             let job = try partition.log.beginRepair(
                 run.scan, isCompacted: isCompacted(run), now: now)
             guard let job else {
                 return ended(run, damage, .closed, isNews: isNews)
             }
-            // At full speed: while there is a hole, the partition has one replica less.
+            // Repairs are not throttled, because the partition has one intact replica fewer until they finish.
             let repair = SegmentRepair(partition, job, shard: shard) { [weak self] outcome in
                 self?.ended(run, damage, outcome, isNews: isNews)
             }
@@ -80,7 +82,7 @@ extension LogScrubber {
             if isNews { tell("segmentNotRepaired", run, damage, cause) }
             guard !isLost || !renew(run, damage) else { break }
             partition.holeIsLeft(at: damage.offset)
-            // Another leader may help, or lead in our place.
+            // The leader changed during the repair, so another attempt may succeed.
             if run.leaderEpoch != partition.assigned.leaderEpoch { partition.lookAgainAtHoles() }
         case .closed:
             if partition.log.holds(run.scan) {
@@ -92,7 +94,8 @@ extension LogScrubber {
         goOn(in: partition.directory)
     }
 
-    /// Of what was compacted only the same batches fill a hole. Where they are not to be had, the log is copied anew.
+    /// Starts a resync from the leader if the corrupt range is in a compacted segment. Only identical batches can
+    /// repair such a range in place, and no replica had them.
     private func renew(_ run: Run, _ damage: SegmentScan.Damage) -> Bool {
         guard damage.isInRecords, !run.partition.isOffline, isCompacted(run) else { return false }
         return run.partition.renew()

@@ -5,20 +5,20 @@ internal import Ports
 internal import Replication
 internal import Telemetry
 
-/// Re-reads the segments of one loop's logs, but those that are being written, a directory's one after the other, at a
-/// bounded rate, compares what it follows with its leader, and has what is damaged written anew from a replica that is
-/// whole. Lives on the loop; the disk's part runs on each directory's background thread.
+/// A background verifier for the logs of one event loop. It rereads inactive segments at a limited rate, one at a time
+/// per directory, compares follower segments with the leader's, and repairs corrupt segments from an intact replica.
+/// Confined to the loop, with disk I/O on each directory's background thread.
 ///
-/// A leader with a hole first hands its leadership to a member of the ISR that is whole there. Then a follower asks its
-/// leader, and a leader that had to stay the others in the ISR. What nobody has is told once, and the log goes on with
-/// what it has.
+/// A leader with a corrupt range first transfers leadership to an intact ISR member. A follower repairs from its
+/// leader, and a leader that could not transfer repairs from the other replicas. If no replica has the records, the
+/// error is logged once and the log stays in use.
 final class LogScrubber {
-    /// One segment under way.
+    /// The scrub of one segment.
     final class Run {
         let partition: Partition
         var scan: SegmentScan
         var repair: SegmentRepair?
-        /// The leadership in which the repair began.
+        /// The leader epoch in which the repair began.
         var leaderEpoch = LeaderEpoch.none
         var comparison: SegmentComparison?
 
@@ -28,11 +28,11 @@ final class LogScrubber {
         }
     }
 
-    /// Where a round through a directory's logs stands.
+    /// The progress of one pass over a directory's logs.
     private struct Round {
-        /// Logs that are still to be read, the next one last.
+        /// The logs that remain to be read. The current one is last.
         var partitions: [PartitionKey]
-        /// The next segment of that log.
+        /// The offset of the next segment to read in the current log.
         var offset = Offset.zero
     }
 
@@ -46,17 +46,17 @@ final class LogScrubber {
     let metrics: ScrubMetrics
     private var rounds: [DirectoryID: Round] = [:]
     private var runs: [DirectoryID: Run] = [:]
-    /// Over which a directory's segments are compared, as long as one follows another.
+    /// The connections used for segment comparisons, by directory. They stay open until the round ends.
     private var lines: [DirectoryID: ReplicaLines] = [:]
-    /// Places where readers met damage, which are looked at first.
+    /// The positions at which reads found corruption. They are checked before the regular round.
     private var urgent: [Place] = []
-    /// More than that wait for the next round.
+    /// The limit of `urgent`. Further positions wait for the next round.
     private static let urgentMax = 64
     private static let lookPause = Duration.seconds(1)
     private var isLookArmed = false
-    /// Segments that could not be repaired: told already.
+    /// The corrupt segments that have been logged and are not repaired yet.
     var damaged: Set<Place> = []
-    /// Segments whose batches are whole, and others than the leader's: told already.
+    /// The segments with valid checksums that differ from the leader's and have already been logged.
     private var differing: Set<Place> = []
 
     init(shard: Shard) {
@@ -64,10 +64,10 @@ final class LogScrubber {
         metrics = ScrubMetrics(registry: shard.node.metrics)
     }
 
-    /// Begins a round now and then.
+    /// Starts a scrub round every `log.scrub.interval.ms`.
     func start() {
         let interval = shard.brokerSettings.duration("log.scrub.interval.ms")
-        // Looked at again, for it may be switched on.
+        // If scrubbing is disabled, check hourly whether it has been enabled.
         let pause = interval > .zero ? interval : .hours(1)
         shard.loop.arm(at: shard.loop.now + pause) { [weak self] in
             guard let self, !self.shard.isClosed else { return }
@@ -80,12 +80,13 @@ final class LogScrubber {
         for directory in shard.storage.directories where rounds[directory.id] == nil {
             let keys = shard.partitionsInOrder.filter { $0.directory === directory }.map(\.key)
             rounds[directory.id] = Round(partitions: keys.reversed())
-            // A place that a reader told of may be looked at just now.
+            // An urgent check may already be running in this directory.
             if runs[directory.id] == nil { goOn(in: directory) }
         }
     }
 
-    /// Reads the segment that holds `range` before all others. Until then nobody is sent it.
+    /// Schedules an urgent check of the segment that contains `range`. The range is not served until it has been
+    /// checked.
     func look(at key: PartitionKey, _ range: Range<Offset>) {
         guard !shard.isClosed, let partition = shard.partitions[key] else { return }
         let place = Place(key: key, baseOffset: range.lowerBound)
@@ -96,8 +97,8 @@ final class LogScrubber {
         if runs[partition.directory.id] == nil { goOn(in: partition.directory) }
     }
 
-    /// The next place in `directory` where a reader has met damage. What was written since the last checkpoint has to
-    /// wait for the next.
+    /// Returns the next urgent check in `directory`. Data written since the last checkpoint cannot be checked until the
+    /// next checkpoint.
     private func nextUrgent(in directory: LogDirectoryHandle) -> Run? {
         for place in urgent where shard.partitions[place.key]?.directory === directory {
             guard let partition = shard.partitions[place.key] else { continue }
@@ -107,7 +108,8 @@ final class LogScrubber {
                 partition.suspicionEnded(in: offset..<offset.next)
                 continue
             }
-            // A leader's high watermark may wait for the very followers whom the damage holds up.
+            // A leader scans up to the log end, because its high watermark may be waiting for followers that the
+            // corruption blocks.
             let bound = partition.leader == nil ? partition.highWatermark : log.logEndOffset
             guard let scan = log.scan(at: offset, below: bound) else {
                 closeSegment(of: partition, at: offset)
@@ -135,7 +137,7 @@ final class LogScrubber {
         shard.loop.arm(at: shard.loop.now + Self.lookPause) { [weak self] in
             guard let self, !self.shard.isClosed else { return }
             self.isLookArmed = false
-            // What is gone by now, with its partition, is nobody's any more.
+            // Drop the positions of partitions that have been removed.
             self.urgent.removeAll { self.shard.partitions[$0.key] == nil }
             for directory in self.shard.storage.directories
             where self.runs[directory.id] == nil {
@@ -144,7 +146,7 @@ final class LogScrubber {
         }
     }
 
-    /// Takes the next segment of the round.
+    /// Starts the next urgent check, or the next segment of the round.
     func goOn(in directory: LogDirectoryHandle) {
         runs[directory.id] = nil
         guard !shard.isClosed, !directory.isOffline, !directory.isFull else {
@@ -212,18 +214,18 @@ final class LogScrubber {
             goOn(in: run.partition.directory)
         case .success(.damaged(let damage)): found(damage, run)
         case .failure(let error):
-            // A disk that cannot read is not to be written either.
+            // A read error fails the directory, so that it is not written to either.
             run.partition.storageFailed(error)
             goOn(in: run.partition.directory)
         }
     }
 
-    /// What readers have met there is known better now.
+    /// Clears the suspected ranges in a segment that has been scanned.
     func lookedAt(_ run: Run) {
         run.partition.suspicionEnded(in: run.scan.baseOffset..<run.scan.nextOffset)
     }
 
-    /// Keeps to the rate of the whole node.
+    /// Calls `next` after the delay that the node-wide `log.scrub.io.max.bytes.per.second` requires.
     private func pause(
         _ run: Run, after bytes: Int, _ next: @escaping (LogScrubber, Run) -> Void
     ) {
@@ -240,7 +242,7 @@ final class LogScrubber {
 
     private func compare(_ run: Run) {
         let partition = run.partition
-        // Each replica compacts for itself.
+        // Compacted logs are not compared, because each replica compacts independently.
         guard case .follower(let leader) = partition.role, partition.settings.cleaning == nil,
             partition.log.cleanedUpTo <= run.scan.baseOffset
         else { return goOn(in: partition.directory) }
@@ -282,13 +284,13 @@ final class LogScrubber {
         Place(key: run.partition.key, baseOffset: run.scan.baseOffset)
     }
 
-    /// The segment is whole, again.
+    /// Removes a segment from `damaged` because it is intact again.
     func forget(_ run: Run) {
         guard damaged.remove(place(of: run)) != nil else { return }
         metrics.damaged(damaged.count)
     }
 
-    /// The log has made room for another.
+    /// Removes all of a partition's segments from `damaged` because its log was replaced.
     func forget(_ key: PartitionKey) {
         damaged = damaged.filter { $0.key != key }
         metrics.damaged(damaged.count)

@@ -3,14 +3,14 @@ internal import Metadata
 internal import Model
 internal import Ports
 
-/// Connections to other replicas, one to each node that was asked, until they are closed. Lives on one loop.
+/// A pool of connections to other replicas, one per broker, opened on first use. Confined to one event loop.
 final class ReplicaLines {
     private unowned let shard: Shard
     private var peers: [BrokerID: PeerConnection] = [:]
 
     init(_ shard: Shard) { self.shard = shard }
 
-    /// Nil if the metadata does not know where `replica` is.
+    /// Returns the connection to `replica`, or nil if the metadata has no endpoint for it.
     func peer(of replica: BrokerID) -> PeerConnection? {
         let listener = shard.node.configuration.interBrokerListener
         let endpoint = shard.image.broker(replica)?.endpoint(of: listener)
@@ -31,7 +31,7 @@ final class ReplicaLines {
     func close() {
         let all = peers
         peers = [:]
-        // In an order of their own, for the simulator.
+        // Close in broker ID order to keep the simulation deterministic.
         for (_, peer) in all.sorted(by: { $0.key < $1.key }) { peer.close() }
     }
 }

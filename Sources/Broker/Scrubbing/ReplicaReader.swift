@@ -9,13 +9,13 @@ internal import Replication
 internal import Wire
 internal import WireMessages
 
-/// Reads what other replicas have of a partition, to look at it or to fill a hole with it. Lives on the partition's
-/// loop.
+/// A client that fetches a partition's records from other replicas, to verify or repair the local log. Confined to the
+/// partition's event loop.
 final class ReplicaReader {
-    /// Why a replica does not help.
+    /// The reason why a replica did not return records.
     struct Refusal: Error {
         let cause: String
-        /// Asked again a little later it may: a leader just elected does not know it yet, a broker starts.
+        /// True if a retry may succeed, for example because the leader was just elected or the broker is starting.
         let isPassing: Bool
 
         init(_ cause: String, isPassing: Bool = false) {
@@ -32,7 +32,7 @@ final class ReplicaReader {
         }
     }
 
-    /// Bytes asked for at once.
+    /// The maximum number of bytes per fetch.
     private static let fetchSize: Int32 = 1 << 20
     private static let timeout = Duration.seconds(10)
 
@@ -40,14 +40,14 @@ final class ReplicaReader {
     private unowned let shard: Shard
     private let lines: ReplicaLines
 
-    /// - Parameter lines: for readers that follow each other; whoever gives them closes them.
+    /// - Parameter lines: Connections shared by successive readers. The caller is responsible for closing them.
     init(_ partition: Partition, shard: Shard, over lines: ReplicaLines? = nil) {
         self.partition = partition
         self.shard = shard
         self.lines = lines ?? ReplicaLines(shard)
     }
 
-    /// Asks `replica` for about a megabyte from `offset` on.
+    /// Fetches about 1 MiB from `replica`, starting at `offset`.
     func read(
         from offset: Offset, at replica: BrokerID,
         completion: @escaping (Result<SharedBytes, Refusal>) -> Void
@@ -64,9 +64,9 @@ final class ReplicaReader {
 
     func close() { lines.close() }
 
-    /// A fetch outside of any session. A follower asks as consumers do, for as a follower it would take back what it
-    /// has acknowledged; a leader tells who it is, for nobody else may read from a follower. The epoch says that a node
-    /// asks, which needs no leave to read the topic.
+    /// Builds a sessionless fetch request. A follower omits its replica ID, because a follower fetch at an earlier
+    /// offset would retract its acknowledgements. A leader sends its ID, because a follower would otherwise reject the
+    /// fetch. The broker epoch identifies the sender as a node, which needs no Read ACL on the topic.
     private func request(from offset: Offset) -> FetchRequest {
         var request = FetchRequest()
         request.replicaState.replicaEpoch = shard.brokerEpoch.rawValue

@@ -1,6 +1,6 @@
 internal import Telemetry
 
-/// What the scrubber of one loop tells.
+/// The metrics of one event loop's log scrubber.
 struct ScrubMetrics {
     private let bytes: Counter
     private let repairs: Counter

@@ -5,17 +5,17 @@ internal import Ports
 internal import Records
 internal import Replication
 
-/// Whether the leader holds the same batches as a follower's segment that was just read and found whole: what a
-/// checksum cannot tell is an offset that flipped, a write that went astray, or a bug of ours.
+/// A check that the leader has the same batches as a follower segment whose checksums are valid. It detects what
+/// checksums cannot: a corrupted offset, a misdirected write or a replication bug.
 ///
-/// The leader is asked with an ordinary Fetch, a megabyte at a time and at the scrubber's rate; only sums over the
-/// headers are kept. Compacted topics are not compared, for each replica compacts for itself. Lives on the
-/// partition's loop.
+/// The follower uses ordinary Fetch requests of 1 MiB at the scrubber's rate, and keeps only digests of the batch
+/// headers. Compacted topics are not compared, because each replica compacts independently. Confined to the partition's
+/// event loop.
 final class SegmentComparison {
     enum Outcome: Equatable {
         case same
         case differs(from: Offset, below: Offset)
-        /// The leader has deleted it, is damaged there itself, or does not answer.
+        /// The leader has deleted the records, has a corrupt copy, or did not respond.
         case unknown
     }
 
@@ -24,7 +24,7 @@ final class SegmentComparison {
     private let reader: ReplicaReader
     private var walk: DigestWalk
     private let completion: (Outcome) -> Void
-    /// Goes on after a pause that befits so many bytes.
+    /// Calls its closure after the throttling delay for the given number of bytes.
     private let pause: (Int, @escaping () -> Void) -> Void
 
     init(
@@ -40,7 +40,7 @@ final class SegmentComparison {
         walk = DigestWalk(from: scan.baseOffset, marks: scan.marks)
     }
 
-    /// Asks for what is next.
+    /// Fetches and compares the next chunk.
     func step() {
         guard partition.role == .follower(of: leader) else { return completion(.unknown) }
         reader.read(from: walk.next, at: leader) { [weak self] answer in

@@ -5,32 +5,33 @@ internal import Ports
 internal import Replication
 internal import Telemetry
 
-/// A damaged segment that is written anew: what is whole of it from its own file, the rest from other replicas, one
-/// after the other. Lives on the partition's loop; the disk's part runs on the directory's background thread.
+/// The rewrite of one corrupt segment. Intact batches come from the local file, and the rest are fetched from the other
+/// replicas, which are tried in turn. Confined to the partition's event loop, with disk I/O on the directory's
+/// background thread.
 final class SegmentRepair {
     enum Outcome {
         case repaired
-        /// - Parameter isLost: nobody who may be asked has what was here.
+        /// - Parameter isLost: True if no available replica has the original batches.
         case failed(String, isLost: Bool)
-        /// The log went away, or was cut.
+        /// The log was closed or truncated.
         case closed
     }
 
-    /// How long replicas that cannot answer yet are asked again, and how often.
+    /// The timeout and the backoff for retrying replicas that return retriable errors.
     private static let patience = Duration.seconds(10)
     private static let pause = Duration.milliseconds(200)
 
     private let partition: Partition
     private let job: CleaningJob
     private unowned let shard: Shard
-    /// Replicas that are still to be asked, the next one last.
+    /// The replicas that have not been ruled out. The next one to try is last.
     private var sources: [BrokerID]
-    /// The leadership in which they were chosen.
+    /// The leader epoch in which `sources` was chosen.
     private var epoch: LeaderEpoch
     private let reader: ReplicaReader
-    /// When those that cannot answer yet are given up; nil while they answer.
+    /// The deadline for retries, or nil if the last fetch succeeded.
     private var patienceEnds: Instant?
-    /// The replica that was asked last has other batches in the place.
+    /// True if the last replica tried has different batches in the corrupt range.
     private var isLost = false
     private let completion: (Outcome) -> Void
 
@@ -47,8 +48,8 @@ final class SegmentRepair {
         epoch = partition.assigned.leaderEpoch
     }
 
-    /// A follower's leader has it, or whoever is in sync with this leader. Who fell behind may have it too, and is
-    /// asked last: its batches count if they are of the epochs in which ours were written.
+    /// Returns the replicas to fetch from, in reverse order. A follower uses its leader. A leader tries the ISR first
+    /// and out-of-sync replicas last. Their batches are accepted only if the leader epochs match the local log's.
     private static func sources(for partition: Partition) -> [BrokerID] {
         switch partition.role {
         case .leader:
@@ -61,7 +62,7 @@ final class SegmentRepair {
         }
     }
 
-    /// Does the next step.
+    /// Runs the next step of the repair job on the background thread.
     func step() {
         let job = job
         onDisk { () throws(LogError) in
@@ -130,7 +131,7 @@ final class SegmentRepair {
         }
     }
 
-    /// A replica cannot answer now: the others are asked, and then it again.
+    /// Handles a retriable error by moving the replica behind the other sources and retrying after a backoff.
     private func notYet(_ replica: BrokerID, _ cause: String, from offset: Offset) {
         let now = shard.loop.now
         let end = patienceEnds ?? now + Self.patience
@@ -162,7 +163,7 @@ final class SegmentRepair {
         }
     }
 
-    /// The next replica is asked from where this one left off.
+    /// Rules out `replica`. The next source continues from the same offset.
     private func refused(by replica: BrokerID, _ cause: String, from offset: Offset) {
         shard.node.log.warn(
             "segmentNotSupplied",
@@ -174,7 +175,7 @@ final class SegmentRepair {
         step()
     }
 
-    // MARK: Its end
+    // MARK: Completion
 
     private func adopt(_ group: CleanedGroup) {
         guard !partition.isOffline else { return give(up: "the replica is offline") }
@@ -192,7 +193,7 @@ final class SegmentRepair {
         }
     }
 
-    /// What was written is removed, and the log stays as it is.
+    /// Aborts the repair, deletes its output and leaves the log unchanged.
     private func give(up cause: String) {
         discard()
         end(.failed(cause, isLost: isLost))
@@ -209,7 +210,7 @@ final class SegmentRepair {
             do throws(LogError) {
                 try job.discard()
             } catch {
-                // The next start sweeps it.
+                // The next startup deletes the leftover files.
                 log.warn("repairNotRemoved", ["directory": path, "cause": error])
             }
         }

@@ -4,14 +4,15 @@ internal import Model
 internal import Ports
 internal import Shares
 
-/// The share groups of one loop: what members have of the partitions that are led here.
+/// The share partitions of one loop, by group (KIP-932), like Kafka's `SharePartitionManager`.
 final class ShardShares {
-    /// Partitions of one loop times groups that consume them: keeps made-up groups from filling the memory.
+    /// The most share partitions (pairs of group and partition) per loop. This stops clients from exhausting memory
+    /// with arbitrary group IDs.
     static let countMax = 100_000
 
     private unowned let shard: Shard
     private var groups: [Identifier: [PartitionKey: SharedPartition]] = [:]
-    /// Of groups that were asked about, until they change.
+    /// A cache of the settings per group, invalidated by config changes.
     private var settings: [Identifier: ShareSettings] = [:]
     private static let settingsMax = 1000
     private var count = 0
@@ -24,7 +25,7 @@ final class ShardShares {
 
     // MARK: Members
 
-    /// Gives a member what is free of partitions, in their order, up to the limits of `ask`.
+    /// Acquires available records for a member from `parts`, in order, up to the limits in `ask`.
     func give(_ parts: [SharePart], _ ask: ShareAsk) -> [(Int, ShareAnswer)] {
         shard.resetCopyAllowance()
         var ask = ask
@@ -35,7 +36,7 @@ final class ShardShares {
             if let refusal = partition.refusal(currentLeaderEpoch: .none) {
                 return (part.index, ShareAnswer(refusal: refusal))
             }
-            // Who enters without a session would never leave.
+            // Do not add a member without a share session, because nothing would ever remove it.
             let known = groups[ask.member.group]?[part.key]
             guard known?.has(ask.member.id) == true || shard.node.shareSessions.has(ask.member)
             else {
@@ -54,7 +55,7 @@ final class ShardShares {
         }
     }
 
-    /// Parks a fetch: `watch` fires when one of the partitions has more than was seen.
+    /// Parks a fetch. `watch` fires when a partition has changed since its `seen` change count.
     func watch(
         _ parts: [(key: PartitionKey, seen: UInt64)], of group: Identifier, _ watch: ShareWatch
     ) {
@@ -64,7 +65,7 @@ final class ShardShares {
         }
     }
 
-    /// What a member says of the records that it has of one partition. `done` is called once, on this loop.
+    /// Applies a member's acknowledgements to one partition. `done` is called once, on this loop.
     func acknowledge(
         _ words: ShareAcknowledgement, of key: PartitionKey, by member: ShareMember,
         _ done: @escaping (ShareAnswer) -> Void
@@ -75,7 +76,7 @@ final class ShardShares {
         if let refusal = partition.refusal(currentLeaderEpoch: .none) {
             return done(ShareAnswer(refusal: refusal))
         }
-        // Who leads it since a moment, or again, has given nothing out.
+        // Without a share partition, as after a leader change, the member has no acquired records here.
         guard let shared = groups[member.group]?[key] else {
             return done(ShareAnswer(error: .invalidRecordState))
         }
@@ -86,7 +87,7 @@ final class ShardShares {
         }
     }
 
-    /// A member's session is over: what it has is free.
+    /// Releases a member's acquired records after its share session has ended.
     func memberLeft(_ member: ShareMember) {
         for shared in inOrder(groups[member.group]) { shared.left(member.id) }
     }
@@ -104,7 +105,7 @@ final class ShardShares {
         (some ?? [:]).values.sorted { $0.partition.name < $1.partition.name }
     }
 
-    // MARK: What ends and changes
+    // MARK: Lifecycle and settings
 
     func end(_ shared: SharedPartition) {
         guard !shared.isEnded else { return }
@@ -136,7 +137,7 @@ final class ShardShares {
         return made
     }
 
-    /// The settings of one group have changed, or those of the broker.
+    /// Reloads the settings of `group`, or of all groups if it is nil, after a config change.
     func settingsChanged(of group: Identifier? = nil) {
         if let group { settings[group] = nil } else { settings = [:] }
         for group in group.map({ [$0] }) ?? groups.keys.sorted() {

@@ -2,36 +2,36 @@ internal import Model
 internal import Ports
 internal import Shares
 
-/// What one loop is asked to give a member of a share group.
+/// A request to one shard to acquire records for a share group member.
 struct ShareAsk: Sendable {
     let member: ShareMember
-    /// With the records that may still be given.
+    /// The acquisition options, with the remaining record limit.
     var wish: ShareWish
-    /// Bytes that may still go into the answer.
+    /// The remaining byte limit of the response.
     var bytesMax: Int
     /// Whether the first batch is sent even if it exceeds `bytesMax` (KIP-74).
     var takesOversized: Bool
-    /// Only how many bytes there are is asked for: nothing is given.
+    /// If true, the shard only reports the available bytes and acquires nothing.
     let isWeighing: Bool
 }
 
-/// What one partition answers.
+/// The result of a share fetch or an acknowledgement for one partition.
 struct ShareAnswer: Sendable {
     var error = ErrorCode.none
-    /// Told with NOT_LEADER_OR_FOLLOWER (KIP-951).
+    /// The current leader, returned with NOT_LEADER_OR_FOLLOWER (KIP-951).
     var currentLeader: FetchAnswer.Leader?
     /// Whole batches, in order.
     var records: [OutgoingPiece] = []
-    /// What of them the member was given.
+    /// The offset ranges within `records` that the member acquired.
     var acquired: [AcquiredRecords] = []
     var count = 0
-    /// Bytes that can be had, where only that was asked.
+    /// The number of available bytes. Set only for `ShareAsk.isWeighing`.
     var weight = 0
-    /// Changes of the partition up to the time of the answer: only a later one is worth waking for.
+    /// The partition's change count when this result was built. Only a later change wakes the fetch.
     var seen: UInt64 = 0
-    /// Not all was looked at, and nothing found yet: it is to be asked again at once.
+    /// True if the scan reached its batch limit without acquiring a record. The fetch should retry immediately.
     var isUnfinished = false
-    /// The member has no session any more: its fetch has outlived it, and nobody waits for the answer.
+    /// True if the member's share session has ended, so that no client waits for the response.
     var isPointless = false
 
     var recordBytes: Int { records.reduce(0) { $0 + $1.count } }
@@ -46,7 +46,7 @@ struct ShareAnswer: Sendable {
     init(error: ErrorCode) { self.error = error }
 }
 
-/// One partition of a share fetch, on its way to the partition's loop.
+/// One partition of a share fetch, as sent to the partition's loop.
 struct SharePart: Sendable {
     /// Position among the partitions of the request.
     let index: Int

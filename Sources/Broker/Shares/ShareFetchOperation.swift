@@ -2,7 +2,7 @@ internal import Model
 internal import Ports
 internal import Shares
 
-/// What a share fetch asks for as a whole.
+/// The request-level parameters of a share fetch.
 struct ShareTerms: Sendable {
     let member: ShareMember
     let wish: ShareWish
@@ -11,14 +11,14 @@ struct ShareTerms: Sendable {
     let deadline: Instant
 }
 
-/// A share fetch under way: has the loops of its partitions give it records, and waits if there are none. Lives on the
-/// connection's loop.
+/// A ShareFetch request in progress, like Kafka's `DelayedShareFetch`. It acquires records from the shards that own its
+/// partitions, and waits if none are available. Confined to the connection's loop.
 ///
-/// The loops are asked one after the other, for together they must not give more than the member's limit. Who wants
-/// more than one byte has them weigh first what they have: what is given is locked, and cannot be waited with.
+/// It queries the shards sequentially, so that their total stays within the member's limit. If `minBytes` exceeds 1, it
+/// first measures the available bytes, because acquired records are locked and must not be held while it waits.
 final class ShareFetchOperation: ParkedFetch {
     private enum Phase {
-        /// What its request says of other records is being stored.
+        /// The request's acknowledgements are still being persisted.
         case new
         case asking
         case waiting
@@ -32,18 +32,18 @@ final class ShareFetchOperation: ParkedFetch {
     private let finish: ([ShareAnswer]) -> Void
     private var phase = Phase.new
     private var round = 0
-    /// The next loop to be asked in this round.
+    /// The index in `parts` of the next shard to query in this round.
     private var next = 0
     private var isWeighing = false
     private var isOverdue = false
-    /// Nobody waits for what may still come.
+    /// True if the fetch must complete without waiting for more records.
     private var isInterrupted = false
     private var timer: TimerID?
     private var watches: [LoopBound<ShareWatch>] = []
-    /// To be given back when the round is over.
+    /// This fetch's wake-up turn at a partition. It is released at the end of the round.
     private var turn: ShareTurn?
 
-    /// - Parameter finish: called once, with an answer for each partition.
+    /// - Parameter finish: Called once, with one result per partition.
     init(
         home: Shard, terms: ShareTerms, _ keys: [PartitionKey],
         finish: @escaping ([ShareAnswer]) -> Void
@@ -53,7 +53,7 @@ final class ShareFetchOperation: ParkedFetch {
         self.finish = finish
         answers = Array(repeating: ShareAnswer(), count: keys.count)
         let all = keys.enumerated().map { SharePart(index: $0.offset, key: $0.element) }
-        // The partition whose turn it is comes first, and its loop.
+        // Start with the shard that owns the first partition, to preserve the rotation of partitions.
         let byShard = home.node.byShard(all, \.key)
         let first = byShard.firstIndex { $0.parts.first?.index == 0 } ?? 0
         parts = Array(byShard[first...] + byShard[..<first])
@@ -114,7 +114,7 @@ final class ShareFetchOperation: ParkedFetch {
         } else if hasNews || isOverdue || isInterrupted {
             answer()
         } else if answers.contains(where: \.isUnfinished) {
-            // In another turn of the loop: much was looked at.
+            // Continue in a later loop iteration, because this one has already scanned many batches.
             let me = LoopBound(self, on: home.loop)
             home.loop.post { me.take().goOn() }
         } else {
@@ -131,7 +131,7 @@ final class ShareFetchOperation: ParkedFetch {
         phase = .waiting
         watches = []
         if timer == nil {
-            // Strong: nothing else keeps a parked fetch alive.
+            // The capture is strong, because nothing else retains a parked fetch.
             timer = home.loop.arm(at: terms.deadline) { self.deadlineReached() }
         }
         let me = LoopBound(self, on: home.loop)
@@ -152,7 +152,7 @@ final class ShareFetchOperation: ParkedFetch {
         watches.append(watch)
     }
 
-    /// There may be records, or something else to hear.
+    /// Retries the fetch after a partition has reported new records or a state change.
     func woken(round: Int, _ turn: ShareTurn?) {
         guard phase == .waiting, round == self.round else {
             turn?.end()
@@ -165,7 +165,7 @@ final class ShareFetchOperation: ParkedFetch {
 
     func interrupt() {
         switch phase {
-        // It looks once, without waiting.
+        // The fetch makes one attempt and does not wait.
         case .new: isOverdue = true
         case .asking: isInterrupted = true
         case .waiting: answer()
@@ -177,7 +177,7 @@ final class ShareFetchOperation: ParkedFetch {
         timer = nil
         isOverdue = true
         guard phase == .waiting else { return }
-        // What was too little is better than nothing.
+        // At the deadline, return the available records even if they are fewer than `minBytes`.
         if terms.minBytes > 1 {
             cancelWatches()
             ask()

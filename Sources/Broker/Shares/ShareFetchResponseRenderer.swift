@@ -4,25 +4,25 @@ internal import Ports
 internal import Shares
 internal import Wire
 
-/// Writes a ShareFetch answer, v1 and v2, around records that stay where they are, as `FetchResponseRenderer` does.
+/// The encoder of ShareFetch responses (v1 and v2). Like `FetchResponseRenderer`, it does not copy the records.
 enum ShareFetchResponseRenderer {
-    /// What one partition is told.
+    /// The result for one partition.
     struct Partition {
         let key: PartitionKey
         let answer: ShareAnswer
-        /// What became of the words that the request had for it.
+        /// The error code of the request's acknowledgements for this partition.
         let acknowledgement: ErrorCode
     }
 
     struct Head {
         let correlationID: Int32
         var error = ErrorCode.none
-        /// How long the client has records for itself.
+        /// The acquisition lock timeout.
         var lock = Duration.zero
         var pause = Duration.zero
     }
 
-    /// The whole frame, length included. Partitions of a topic stand side by side.
+    /// Returns the complete frame, including its length prefix. Partitions of the same topic must be adjacent.
     static func render(
         _ head: Head, _ partitions: [Partition], nodes: [LeaderEndpoints.Found]
     ) throws(EncodeError) -> [OutgoingPiece] {
@@ -79,7 +79,7 @@ enum ShareFetchResponseRenderer {
 }
 
 extension Array {
-    /// Neighbours that belong together.
+    /// Splits the array into runs in which `belongs` holds for each pair of adjacent elements.
     func chunked(_ belongs: (Element, Element) -> Bool) -> [ArraySlice<Element>] {
         var chunks: [ArraySlice<Element>] = []
         var begin = startIndex

@@ -2,7 +2,7 @@ internal import Model
 internal import Shares
 internal import Telemetry
 
-/// What one loop counts of deliveries to share groups: cells that only this loop writes.
+/// The share group delivery metrics of one loop. Only that loop updates them.
 final class ShareMetrics {
     private let words: [AcknowledgeType: Counter]
     private let timeouts: Counter
@@ -40,7 +40,7 @@ final class ShareMetrics {
         loadTime.set(longestLoad)
     }
 
-    /// - Parameter sessions: of the whole broker; 0 on all loops but one.
+    /// - Parameter sessions: The broker's total number of share sessions. All loops but one pass 0.
     func count(partitions: Int, inFlight: Int64, sessions: Int) {
         self.sessions.set(Int64(sessions))
         self.partitions.set(Int64(partitions))

@@ -3,14 +3,14 @@ internal import Ports
 internal import Shares
 internal import Synchronization
 
-/// The share sessions of a broker, for all loops: a member may come back by another connection, on another loop.
+/// The broker's share session cache. All loops share it, because a member may reconnect on a different loop.
 final class ShareSessionKeeper: Sendable {
     private let sessions: Mutex<ShareSessions>
     private let connections = Atomic<UInt64>(0)
 
     init(countMax: Int) { sessions = Mutex(ShareSessions(countMax: countMax)) }
 
-    /// A name for a connection that carries sessions.
+    /// Returns a unique ID for a connection that carries share sessions.
     func nameConnection() -> UInt64 {
         connections.add(1, ordering: .relaxed).newValue
     }
@@ -40,7 +40,7 @@ final class ShareSessionKeeper: Sendable {
 }
 
 extension Shard {
-    /// A member's session is over: others may have what it had.
+    /// Ends a member's share session and releases its acquired records.
     func endShareSession(of member: ShareMember) {
         if node.shareSessions.end(member) { freeRecords(of: member) }
     }
@@ -52,7 +52,7 @@ extension Shard {
         }
     }
 
-    /// On all loops, behind whatever the member has asked of them.
+    /// Releases the member's records on all loops, after the member's requests that are already queued there.
     private func freeRecords(of member: ShareMember) {
         for peer in peers { peer.post { $0.shares.memberLeft(member) } }
     }

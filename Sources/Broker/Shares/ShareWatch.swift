@@ -1,7 +1,7 @@
 internal import Model
 internal import Ports
 
-/// A waiting share fetch's interest in the partitions of one loop. Fires at most once.
+/// The registration of a parked share fetch with the partitions of one loop. It fires at most once.
 final class ShareWatch {
     private var operation: LoopBound<ShareFetchOperation>?
     private let round: Int
@@ -13,7 +13,10 @@ final class ShareWatch {
 
     var isDead: Bool { operation == nil }
 
-    /// - Parameter turn: given back when the fetch has looked after records; nil if there is something else to hear.
+    /// Wakes the fetch.
+    ///
+    /// - Parameter turn: The turn that the fetch releases after trying to acquire records, or nil if it is woken for
+    ///   another reason than new records.
     func fire(_ turn: ShareTurn? = nil) {
         guard let operation else { return }
         self.operation = nil
@@ -21,12 +24,12 @@ final class ShareWatch {
         operation.post { $0.woken(round: round, turn) }
     }
 
-    /// The fetch was answered.
+    /// Disables the watch after the fetch has completed or was woken by another watch.
     func cancel() { operation = nil }
 }
 
-/// The turn of one waiting fetch at a partition: members that wait are woken one after the other, each if the one
-/// before has left something. Else every record would wake them all.
+/// A token that lets one parked fetch acquire records from a partition. Fetches are woken one at a time, each only if
+/// the previous one left records. Otherwise every new record would wake all of them.
 struct ShareTurn: Sendable {
     let partition: LoopBound<SharedPartition>
     let number: UInt64
@@ -37,11 +40,11 @@ struct ShareTurn: Sendable {
     }
 }
 
-/// The share fetches that wait at one partition, the first to come first.
+/// The FIFO queue of share fetches that are parked on one partition.
 struct ShareQueue {
-    /// With the number of the partition's changes when it was last looked at for the fetch.
+    /// Each watch, with the partition's change count at the fetch's last attempt.
     private var waiting: [(watch: ShareWatch, seen: UInt64)] = []
-    /// Dead watches are cleared away when the list has grown to this.
+    /// The queue length at which fired and cancelled watches are removed.
     private var sweepAt = 16
 
     var isEmpty: Bool { waiting.isEmpty }
@@ -54,14 +57,14 @@ struct ShareQueue {
         waiting.append((watch, seen))
     }
 
-    /// Who is to be woken next; nil if nobody waits who has not seen all `changes`.
+    /// Removes and returns the oldest live watch, or returns nil if there is none or it has already seen `changes`.
     mutating func next(after changes: UInt64) -> ShareWatch? {
         waiting.removeFirst(waiting.prefix { $0.watch.isDead }.count)
         guard let first = waiting.first, first.seen != changes else { return nil }
         return waiting.removeFirst().watch
     }
 
-    /// All hear of something that is no record.
+    /// Wakes all fetches, for an event other than new records.
     mutating func fireAll() {
         let all = waiting
         waiting = []

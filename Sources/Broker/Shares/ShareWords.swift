@@ -4,10 +4,10 @@ internal import Ports
 internal import Shares
 internal import WireMessages
 
-/// What a request says of the records of one partition.
+/// A request's acknowledgements for one partition.
 struct ShareWords: Sendable {
     let key: PartitionKey
-    /// Nil if it makes no sense.
+    /// The parsed acknowledgements, or nil if they are invalid.
     let words: ShareAcknowledgement?
 
     init(_ key: PartitionKey, _ batches: [AcknowledgementBatch], mayRenew: Bool) {
@@ -18,8 +18,8 @@ struct ShareWords: Sendable {
 }
 
 extension Shard {
-    /// Has the leaders here take what a member says of its records. `done` runs on this loop when all of it is stored,
-    /// with an answer for each partition.
+    /// Applies a member's acknowledgements to the partitions that this broker leads. `done` runs on this loop once they
+    /// are persisted, with one result per partition.
     func acknowledge(
         _ all: [ShareWords], by member: ShareMember, _ access: Access?,
         _ done: @escaping ([ShareAnswer]) -> Void
@@ -41,7 +41,7 @@ extension Shard {
         }
     }
 
-    /// Why a member may have nothing of a partition; nil if it may.
+    /// Returns an error if the partition is unknown or the member is not authorized to read it, or else nil.
     func shareRefusal(of key: PartitionKey, _ access: Access?) -> ErrorCode? {
         guard let topic = image.topic(key.topicID) else { return .unknownTopicId }
         guard access?.may(.read, .topic, topic.name) != false else {
@@ -50,7 +50,7 @@ extension Shard {
         return topic.partition(key.partition) == nil ? .unknownTopicOrPartition : nil
     }
 
-    /// Why a request of a share group is refused as a whole; else its member.
+    /// Validates and authorizes a share request's group and member ID. Returns the member or the top-level error.
     func shareMember(
         _ group: Identifier?, _ id: Identifier?, _ access: Access?
     ) -> Result<ShareMember, ShareRequestRefusal> {
@@ -61,7 +61,7 @@ extension Shard {
         guard access?.may(.read, .group, group) != false else {
             return .failure(ShareRequestRefusal(code: .groupAuthorizationFailed))
         }
-        // As long as a UUID in its longer form (KIP-932).
+        // The limit is the length of a UUID in its canonical form (KIP-932).
         guard let id, !id.isEmpty, id.utf8.count <= 36 else {
             return .failure(ShareRequestRefusal(code: .invalidRequest))
         }

@@ -8,10 +8,10 @@ internal import Shares
 internal import Telemetry
 
 extension SharedPartition {
-    /// Batches looked at in one turn: with none for the member among them, it is asked again.
+    /// The most batches to scan in one loop iteration. If none has available records, the fetch tries again.
     private static let lookMax = 1000
 
-    /// Gives a member what is free, with the batches of the log that hold it.
+    /// Acquires available records for a member and returns them with the batches that contain them.
     func give(_ ask: ShareAsk) -> ShareAnswer {
         joined(ask.member.id)
         load()
@@ -58,23 +58,24 @@ extension SharedPartition {
         answer.count = Int(clamping: claim.count)
     }
 
-    /// What a member is told when the log could not be read at `offset`.
+    /// Handles a failed log read at `offset` and returns the error code for the member.
     private func readFailed(_ error: LogError, at offset: Offset) -> ErrorCode {
         if case .corruptBatch = error {
             noteDamage(at: offset)
             return .kafkaStorageError
         }
         let code = partition.errorCode(reading: error)
-        // Where the log begins is known anew with the next fetch.
+        // An out-of-range offset is not an error here, because the next fetch picks up the new log start offset.
         return code == .offsetOutOfRange ? .none : code
     }
 
-    /// As where a checksum is wrong, the segment is scrubbed at once, and until then nobody is sent what lies there.
+    /// Reports corruption as for a checksum mismatch. The segment is scrubbed immediately, and the affected records are
+    /// not served until then.
     private func noteDamage(at offset: Offset) {
         partition.shard.damageRead(in: partition.key, offset..<offset.next)
     }
 
-    /// Reads what is free for a member; nil where there is damage.
+    /// Reads and claims the available records for a member. Returns nil if the claimed batches are corrupt.
     private func read(
         for claim: inout ShareClaim, _ ask: ShareAsk, upTo end: Offset, _ answer: inout ShareAnswer
     ) throws(LogError) -> [OutgoingPiece]? {
@@ -110,7 +111,8 @@ extension SharedPartition {
         return records
     }
 
-    /// Claims what is free of a slice. False if there is damage behind that: the next fetch hears of it.
+    /// Claims the available records in `slice`. Returns false if a corrupt batch follows the claimed records; the next
+    /// fetch receives the error.
     private func take(
         _ slice: LogSlice, for claim: inout ShareClaim, _ run: inout BatchRun, _ left: inout Int
     ) throws(LogError) -> Bool {
@@ -133,7 +135,7 @@ extension SharedPartition {
         }
     }
 
-    /// Records that are damaged, and that no other replica has, are given up: else the group would never get past them.
+    /// Skips corrupt records that have no other replica. The group could otherwise never advance past them.
     private func skip(_ hole: Hole, for claim: inout ShareClaim) {
         partition.shard.node.log.error(
             "shareRecordsLost",
@@ -151,7 +153,7 @@ extension SharedPartition {
     }
 }
 
-/// Transactions that were aborted, by producer.
+/// The offset ranges of aborted transactions, by producer.
 private struct AbortedRanges {
     private var ranges: [ProducerID: [ClosedRange<Offset>]] = [:]
 
@@ -167,7 +169,7 @@ private struct AbortedRanges {
     }
 }
 
-/// Batches of the log that go into an answer: neighbours as one piece.
+/// The batches selected for a response. Adjacent batches are merged into one byte range.
 private struct BatchRun {
     private(set) var room: Int
     private var takesOversized: Bool
@@ -180,7 +182,7 @@ private struct BatchRun {
         self.takesOversized = takesOversized
     }
 
-    /// Whether a batch may be added; if not, none after it may.
+    /// Returns true if a batch of `count` bytes fits. After a false result, no later batch may be added.
     mutating func hasRoom(for count: Int) -> Bool {
         isFull = count > room && !takesOversized
         return !isFull
@@ -198,7 +200,7 @@ private struct BatchRun {
         }
     }
 
-    /// What was added of the slice, as pieces of an answer; nil where there is damage.
+    /// Returns and clears the batches added from the current slice, as response buffers. Returns nil on corruption.
     mutating func cut(_ partition: Partition) throws(LogError) -> [OutgoingPiece]? {
         defer { runs = [] }
         var pieces: [OutgoingPiece] = []
@@ -214,13 +216,14 @@ private struct BatchRun {
 }
 
 extension Partition {
-    /// Where a share group begins that has no start yet; nil while that cannot be told.
+    /// Returns the initial start offset for a share group under the given reset strategy, or nil if it is not known
+    /// yet.
     func beginning(_ beginning: ShareSettings.Beginning) -> Offset? {
         switch beginning {
         case .earliest:
             return log.logStartOffset
         case .latest:
-            // KIP-207: a new leader may know an older end than readers have seen.
+            // A new leader's high watermark may be behind the offsets that consumers have already seen (KIP-207).
             return leader?.isHighWatermarkCurrent == true ? highWatermark : nil
         case .age(let length):
             guard shard.descriptors.mayOpenFiles() else { return nil }

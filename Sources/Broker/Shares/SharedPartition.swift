@@ -7,18 +7,18 @@ internal import Shares
 internal import Telemetry
 internal import WireMessages
 
-/// The household of a `SharePartition`: one partition that is led here, as one share group has it. Lives on the
-/// partition's loop, from the first fetch of a member until the leadership ends, or the last member is gone.
+/// The driver of a `SharePartition` state machine: one share group's delivery state for a partition that this broker
+/// leads. It exists on the partition's loop from the first fetch until leadership ends or the last member leaves.
 ///
-/// It has the state read before it gives anything, has changes stored, and wakes who waits.
+/// The driver loads the state before it acquires any records, persists changes, and wakes parked fetches.
 final class SharedPartition {
-    /// After a state that could not be read. Members do not hear of it: their fetches wait, and find nothing.
+    /// The backoff after the state could not be loaded. Members see no error; their fetches wait and return no records.
     static let loadPause = Duration.milliseconds(500)
-    /// After a write of which nobody knows whether it was stored.
+    /// The backoff after a state write with an unknown outcome.
     static let storePause = Duration.milliseconds(500)
-    /// A turn that is not given back is over then.
+    /// The timeout of a `ShareTurn` that is never released.
     static let turnMax = Duration.seconds(5)
-    /// How soon records are given out after it is known that nobody else does.
+    /// How long a leadership confirmation from the share coordinator remains valid.
     static let proofMax = Duration.milliseconds(50)
 
     let group: Identifier
@@ -26,23 +26,23 @@ final class SharedPartition {
     unowned let shares: ShardShares
     private var shard: Shard { partition.shard }
     private(set) var isEnded = false
-    /// The last leadership of this broker in which the state was known here.
+    /// The latest leader epoch of this broker for which the in-memory state is valid.
     private(set) var leaderEpoch: LeaderEpoch
 
-    /// Nil until the state was read.
+    /// The state machine, or nil until the state is loaded.
     var mind: SharePartition?
     private var isLoading = false
     private var loadAt = Instant.zero
-    /// Nothing is stored before then.
+    /// The earliest time of the next state write.
     private var storeAt = Instant.zero
     private let begunAt: Instant
 
-    /// Who has fetched, and has not left since.
+    /// The members that have fetched and have not left.
     private var members: Set<Identifier> = []
-    /// Those of them to whom nothing is given before it is known that the state has not been set anew.
+    /// The new members. They acquire no records until the coordinator confirms that the state epoch is unchanged.
     private var newcomers: Set<Identifier> = []
     private var queue = ShareQueue()
-    /// Counts what may have made records available.
+    /// A counter of the events that may have made records available.
     private(set) var changes: UInt64 = 0
     private var turn: (number: UInt64, at: Instant)?
     private var turnCount: UInt64 = 0
@@ -52,11 +52,11 @@ final class SharedPartition {
     private var timer: (id: TimerID, due: Instant)?
     private var proof = Proof.none
 
-    /// Whether somebody else may lead the partition without our knowing, who would give out the same records.
+    /// The progress of a leadership confirmation, which rules out that a newer leader delivers the same records.
     private enum Proof {
         case none
         case asked
-        /// Nobody did a moment ago. It is good for one answer.
+        /// Leadership was just confirmed. The confirmation is valid for one response.
         case had(until: Instant)
     }
 
@@ -70,7 +70,7 @@ final class SharedPartition {
 
     // MARK: Loading
 
-    /// Has the state read, unless it is or was.
+    /// Starts to load the state from the share coordinator, unless it is loaded or loading.
     func load() {
         guard mind == nil, !isLoading, !isEnded, let leader = partition.leader,
             shard.loop.now >= loadAt
@@ -82,7 +82,7 @@ final class SharedPartition {
         ask(request) { $0.read($1) }
     }
 
-    /// Asks the coordinator of the state about this partition. What it says does not count once this has ended.
+    /// Sends a request for this partition to the share coordinator. The response is ignored after `end()`.
     private func ask<Request: ShareStateRequest>(
         _ request: Request, _ body: @escaping (SharedPartition, Request.Result) -> Void
     ) {
@@ -101,19 +101,19 @@ final class SharedPartition {
         guard let start = partition.beginning(shares.settings(of: group).beginning) else {
             return loadFailed(.offsetNotAvailable)
         }
-        // Stored before anything is given: the next leader must not begin later.
+        // Persist the start offset before any delivery, so that the next leader cannot choose a later one.
         store(ShareState(stateEpoch: state.stateEpoch, startOffset: start, batches: []))
     }
 
-    /// Stores where the group begins, and begins there.
+    /// Persists the initial state and then starts from it.
     private func store(_ begun: ShareState) {
         write(begun.whole, begun.stateEpoch) { me, error in
             if error == .none { me.begin(with: begun) } else { me.loadFailed(error) }
         }
     }
 
-    /// Less is in the log than is stored. A start goes back only where the state is set up anew; left as it is, it
-    /// would hide from the next leader what is written up to there.
+    /// Reinitializes persisted state that extends beyond the log end. Only initialization can move the start offset
+    /// back. Without it, the next leader would skip the new records below the old start offset.
     private func set(anew state: ShareState) {
         shard.node.log.warn(
             "shareStateBeyondLog",
@@ -146,7 +146,8 @@ final class SharedPartition {
     private func loadFailed(_ error: ErrorCode) {
         isLoading = false
         loadAt = shard.loop.now + Self.loadPause
-        // Soon over: the group has not set the state up yet, or a new leader does not know where its log ends.
+        // These errors are transient: the group has not initialized the state yet, or a new leader's high watermark is
+        // not current.
         let isPassing = error == .invalidRequest || error == .offsetNotAvailable
         shard.node.log.write(
             isPassing ? .debug : .warn, "shareStateNotRead", peer: "groups",
@@ -155,7 +156,8 @@ final class SharedPartition {
         shard.loop.arm(at: loadAt) { [weak self] in self?.load() }
     }
 
-    /// This broker leads the partition anew. False if another may have led it in between: what is known is old then.
+    /// Handles a new leader epoch on this broker. Returns false if another broker may have led in between, which makes
+    /// the in-memory state stale.
     func leadershipBegan(_ epoch: LeaderEpoch) -> Bool {
         defer { leaderEpoch = epoch }
         return epoch <= leaderEpoch.next
@@ -165,8 +167,8 @@ final class SharedPartition {
 
     func has(_ member: Identifier) -> Bool { members.contains(member) }
 
-    /// A member fetches. If it is new, the group may be too: a namesake of the one known here, or one whose offsets
-    /// were altered while it had no members.
+    /// Registers a fetching member. For a new member, checks the state epoch, because the group may have been recreated
+    /// or its offsets altered while it was empty.
     func joined(_ member: Identifier) {
         guard members.insert(member).inserted, let epoch = mind?.stateEpoch else { return }
         newcomers.insert(member)
@@ -175,7 +177,7 @@ final class SharedPartition {
         }
         ask(request) { me, found in
             if found.errorCode == .none, found.stateEpoch != epoch { return me.shares.end(me) }
-            // If it could not be read, what the member says of its records is fenced at the latest.
+            // If the read failed, a stale state epoch is still fenced when the member's acknowledgements are written.
             me.newcomers.remove(member)
             me.changed()
         }
@@ -183,7 +185,8 @@ final class SharedPartition {
 
     func isUncertain(to member: Identifier) -> Bool { newcomers.contains(member) }
 
-    /// A member's session is over. The last one takes the partition with it, once all is stored.
+    /// Removes a member whose session has ended. Once no member is left and all writes are done, the share partition
+    /// closes.
     func left(_ member: Identifier) {
         members.remove(member)
         newcomers.remove(member)
@@ -197,7 +200,7 @@ final class SharedPartition {
         shares.end(self)
     }
 
-    /// What a member says of its records. `done` is called once, when it counts or does not.
+    /// Applies a member's acknowledgements. `done` is called once, when they have taken effect or failed.
     func acknowledge(
         _ words: ShareAcknowledgement, by member: Identifier, _ done: @escaping (ErrorCode) -> Void
     ) {
@@ -216,7 +219,7 @@ final class SharedPartition {
         store()
     }
 
-    // MARK: Storing
+    // MARK: Persistence
 
     func store() {
         guard shard.loop.now >= storeAt, let write = mind?.beginWrite(),
@@ -245,7 +248,7 @@ final class SharedPartition {
         }
     }
 
-    /// Another leader has read the state, the group was reset, or is gone: what is known here does not count.
+    /// Discards the in-memory state because a newer leader has read the state, or the group was reset or deleted.
     private func fenced(_ error: ErrorCode) {
         shard.node.log.info(
             "sharePartitionFenced",
@@ -253,7 +256,7 @@ final class SharedPartition {
         shares.end(self)
     }
 
-    /// What a member is told whose words were not stored: of what Kafka's clients know.
+    /// Maps the error of a failed state write to an acknowledgement error that Kafka clients handle.
     private static func told(_ error: ErrorCode) -> ErrorCode {
         switch error {
         case .fencedLeaderEpoch, .fencedStateEpoch: .notLeaderOrFollower
@@ -281,12 +284,13 @@ final class SharedPartition {
         ask(request) { done($0, $1.errorCode) }
     }
 
-    // MARK: Standing
+    // MARK: Leadership confirmation
 
-    /// Whether records may be given out now: who was replaced would give what others have, or are done with.
+    /// Returns true if records may be acquired now. A replaced leader would deliver records that other members have
+    /// acquired or completed.
     ///
-    /// The lease tells; without it a write that changes nothing, which the coordinator refuses who was replaced. So
-    /// share groups need no controller.
+    /// The broker's lease is sufficient. Without it, this method sends an empty state write, which the coordinator
+    /// rejects if the leader was replaced. Share groups therefore keep working without a controller.
     func takeProof() -> Bool {
         let now = shard.loop.now
         if shard.node.lease.isHeld(at: now) { return true }
@@ -316,7 +320,7 @@ final class SharedPartition {
 
     // MARK: Changes
 
-    /// Something was freed, or the log has more: it is stored, locks are looked after, and who waits is woken.
+    /// Persists pending changes, schedules lock timeouts and wakes parked fetches after records became available.
     func changed() {
         changes += 1
         store()
@@ -324,13 +328,13 @@ final class SharedPartition {
         wake()
     }
 
-    /// The log can be read further.
+    /// Wakes parked fetches after the readable end of the log has advanced.
     func logAdvanced() {
         changes += 1
         wake()
     }
 
-    /// Has the next lock's end looked after.
+    /// Schedules the timer for the next acquisition lock timeout.
     func armLocks() {
         guard !isEnded, let due = mind?.nextDeadline, due < timer?.due ?? .distantFuture else {
             return
@@ -355,13 +359,13 @@ final class SharedPartition {
         .consumer(readCommitted: mind?.settings.isReadCommitted ?? false, at: nil)
     }
 
-    /// Parks a fetch: it is woken when there is more than was `seen`.
+    /// Parks a fetch until records are available and the change count differs from `seen`.
     func watch(_ watch: ShareWatch, seen: UInt64) {
         guard !isEnded, changes == seen || !isAcquirable else { return watch.fire() }
         queue.add(watch, seen: seen)
     }
 
-    /// Gives the turn to the next who waits, if there is something for it.
+    /// Wakes the next parked fetch if records are available and no other fetch holds the turn.
     private func wake() {
         guard !queue.isEmpty, !isEnded, isAcquirable else { return }
         if let turn, shard.loop.now - turn.at < Self.turnMax { return }
@@ -382,7 +386,7 @@ final class SharedPartition {
         changed()
     }
 
-    /// The leadership is over, or nobody is left.
+    /// Closes the share partition after leadership is lost or the last member has left.
     func end() {
         guard !isEnded else { return }
         isEnded = true
@@ -397,7 +401,7 @@ final class SharedPartition {
 }
 
 extension ShareState {
-    /// Nil if it says what cannot be.
+    /// Converts a ReadShareGroupState result. Returns nil if it contains an invalid batch.
     init?(_ result: ReadShareGroupStateResponse.PartitionResult) {
         var batches: [StateBatch] = []
         for batch in result.stateBatches {

@@ -1,11 +1,12 @@
 internal import Model
 internal import Synchronization
 
-/// The node's log directories as the shards see them, and how many replicas lie in each.
+/// The node's log directories and their replica counts, shared by all shards.
 final class BrokerStorage: Sendable {
     /// In the order of `log.dirs`.
     let directories: [LogDirectoryHandle]
-    /// Replicas in each directory, moving ones in both. All loops place replicas, so they count together.
+    /// The number of replicas in each directory. A moving replica counts in both. Locked because all loops place
+    /// replicas.
     private let counts: Mutex<[Int]>
     /// The directories that AlterReplicaLogDirs requested for replicas that this broker does not host yet.
     private let preferred = Mutex<[TopicPartition: LogDirectoryHandle]>([:])
@@ -17,7 +18,7 @@ final class BrokerStorage: Sendable {
         counts = Mutex(Array(repeating: 0, count: directories.count))
     }
 
-    /// A directory of this node that is online. Nil for another's, and for what names none.
+    /// Returns the directory with this ID, or nil if it is offline or not a directory of this node.
     func directory(_ id: DirectoryID) -> LogDirectoryHandle? {
         directories.first { $0.id == id && !$0.isOffline }
     }
@@ -27,11 +28,11 @@ final class BrokerStorage: Sendable {
         directories.first { $0.path == path }
     }
 
-    /// Whether what lies in some directory is out of reach.
+    /// True if any log directory is offline.
     var hasOffline: Bool { directories.contains { $0.isOffline } }
 
-    /// Chooses where a new replica lies, and counts it: online, with the fewest replicas, the first of such.
-    /// Nil if none is online.
+    /// Chooses the first online directory with the fewest replicas for a new replica, and increments its count. Returns
+    /// nil if no directory is online.
     func place() -> LogDirectoryHandle? {
         counts.withLock { counts in
             let online = directories.indices.filter { !directories[$0].isOffline }
@@ -58,10 +59,10 @@ final class BrokerStorage: Sendable {
         return directory
     }
 
-    /// A replica lies in `directory` that was not placed.
+    /// Counts a replica in `directory` that was not assigned by `place()`.
     func took(_ directory: LogDirectoryHandle) { change(directory, by: 1) }
 
-    /// A replica left `directory`.
+    /// Decrements the replica count of `directory`.
     func released(_ directory: LogDirectoryHandle) { change(directory, by: -1) }
 
     private func change(_ directory: LogDirectoryHandle, by difference: Int) {

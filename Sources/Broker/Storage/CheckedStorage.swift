@@ -10,28 +10,28 @@ struct OpenDirectory: Sendable {
     let handle: LogDirectoryHandle
 }
 
-/// The node's directories, locked and proven to be ours, with nothing in them changed yet: what else can
-/// stop a start (a port in use, for one) is tried between this and `NodeStorage`, which takes the mark of an
-/// orderly stop away.
+/// The node's directories after they have been locked and validated, but before anything in them is modified. Other
+/// startup steps that can fail, such as binding ports, run between this step and `NodeStorage`, after which the clean
+/// shutdown marker is removed.
 ///
-/// A directory whose disk fails is left out, as one that fails later is, if the node can be without it. It must not
-/// count as taken away, or its replicas would begin anew elsewhere; so its identity is told with the others', which
-/// remember it where it cannot be read itself.
+/// A directory with a failed disk is marked offline if the node can run without it. It must not appear to have been
+/// removed from `log.dirs`, or its replicas would be recreated empty elsewhere. The broker therefore still registers
+/// its ID, which the other directories store in case it cannot be read.
 struct CheckedStorage {
     let clusterID: String
-    /// Those that work, in the order of `log.dirs`; last the metadata directory, if it is none of them.
+    /// The usable directories in `log.dirs` order, followed by the metadata directory if that is separate.
     let directories: [OpenDirectory]
-    /// All of `log.dirs`, in their order. One that failed and whose identity nobody knows is `.lost`.
+    /// All directories of `log.dirs`, in order. A failed directory whose ID is unknown has the ID `.lost`.
     let handles: [LogDirectoryHandle]
     let configuration: NodeConfiguration
 
-    /// Those that hold replicas: a directory that only holds metadata takes none.
+    /// The directories that hold replicas. This excludes a dedicated metadata directory.
     var replicaDirectories: [OpenDirectory] {
         directories.filter { configuration.logDirectories.contains($0.directory.path) }
     }
 
-    /// Finds out whether every directory is ours, and takes it. Nothing is changed on disk, not even by the
-    /// lock of one directory while another may turn out to be somebody else's.
+    /// Verifies that every directory belongs to this node, then locks them. Nothing is written, not even a lock file,
+    /// until all directories have been verified.
     static func check(
         _ configuration: NodeConfiguration, world: World, log: Log
     ) throws(StartError) -> CheckedStorage {

@@ -4,7 +4,7 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// Asks each directory at the start whose it is, and locks it.
+/// The startup check that validates each directory's `meta.properties` and then locks the directory.
 struct DirectoryCheck {
     private struct Identity {
         let path: String
@@ -15,9 +15,9 @@ struct DirectoryCheck {
     private let fileSystem: any FileSystem
     private let log: Log
     private var identities: [Identity] = []
-    /// Of directories that failed, in the order found.
+    /// The directories that failed, in the order found.
     private var failures: [(path: String, error: LogError)] = []
-    /// The cluster of the first directory, and so of all.
+    /// The cluster ID of the first directory, which all others must match.
     private(set) var clusterID = ""
 
     init(_ configuration: NodeConfiguration, _ fileSystem: any FileSystem, _ log: Log) {
@@ -26,7 +26,7 @@ struct DirectoryCheck {
         self.log = log
     }
 
-    /// The directories that work.
+    /// Validates and locks the directories, and returns the usable ones.
     mutating func run() throws(StartError) -> [OpenDirectory] {
         for path in configuration.directories {
             let found: MetaProperties?
@@ -58,8 +58,8 @@ struct DirectoryCheck {
         return found
     }
 
-    /// Whether room for the metadata log is kept in a directory, however full it is. One that cannot be read
-    /// is none.
+    /// Returns true if the directory has a `DiskReserve` for the metadata log, which lets it start on a full disk. An
+    /// unreadable reserve counts as none.
     private func hasReserve(_ path: String) -> Bool {
         do throws(FileError) {
             return try DiskReserve.size(in: path, on: fileSystem) != nil
@@ -116,7 +116,8 @@ struct DirectoryCheck {
         return directories
     }
 
-    /// Goes on without a directory whose disk fails, if others are left and the metadata log is not in it.
+    /// Skips a directory whose disk has failed. Throws if it is the metadata directory or the error is not a disk
+    /// failure.
     private mutating func leaveOut(_ path: String, _ error: LogError) throws(StartError) {
         guard path != configuration.metadataDirectory, error.isOfOneDisk else {
             throw StartError(LogDirectory.remedy(for: error, at: path))
@@ -133,7 +134,7 @@ struct DirectoryCheck {
             background: fileSystem.makeFlusher(for: path))
     }
 
-    /// A directory that failed, under its own identity or the one that the others remember.
+    /// Returns an offline handle for a failed directory, with its own ID or the one stored in the other directories.
     func failedHandle(at path: String, besides others: [OpenDirectory]) -> LogDirectoryHandle {
         let own = identities.first { $0.path == path }?.id
         let remembered = others.lazy.compactMap { open in
@@ -146,7 +147,7 @@ struct DirectoryCheck {
 }
 
 extension LogError {
-    /// The disk fails, or does not let itself be written: other directories are not concerned.
+    /// True if the error affects only one disk: an I/O error, a read-only file system or missing permissions.
     fileprivate var isOfOneDisk: Bool {
         guard case .file(let error) = self else { return false }
         switch error.kind {

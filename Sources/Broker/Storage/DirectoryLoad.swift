@@ -4,13 +4,13 @@ internal import Ports
 internal import Synchronization
 internal import Telemetry
 
-/// Opens the logs of one directory on several threads. Each takes the next log when it is done with one, so that a
-/// large log holds up no others.
+/// A loader that opens the logs of one directory on several threads. Each thread takes the next log when it finishes
+/// one, so a large log does not delay the others.
 final class DirectoryLoad: Sendable {
-    /// What is left to do.
+    /// The remaining work.
     struct Left: Equatable, Sendable {
         var logs = 0
-        /// Of the log under way on each thread, segments that are still to be checked.
+        /// For each thread, the number of segments left to recover in its current log.
         var segments: [Int]
 
         var isNothing: Bool { logs == 0 }
@@ -28,7 +28,7 @@ final class DirectoryLoad: Sendable {
     private let node: Node
     private let log: Log
     private let threads: [any Flusher]
-    /// The time of the start, which counts as the birth of empty segments.
+    /// The startup time, which is used as the creation time of empty segments.
     private let now: Timestamp
     private let state: Mutex<State>
 
@@ -46,10 +46,10 @@ final class DirectoryLoad: Sendable {
 
     var left: Left { state.withLock { $0.left } }
 
-    /// A log; nil if it is not for us to read and is left alone.
+    /// Receives each opened log, or nil for a log in an unsupported format, which is left untouched.
     typealias Opened = @Sendable (TopicPartition, PartitionLog?) -> Void
 
-    /// Calls `opened` with each log and in the end `finished`, on whichever thread comes to it.
+    /// Calls `opened` for each log and then `finished`, on any of the loading threads.
     func run(
         _ contents: LogDirectory.Contents, opened: @escaping Opened,
         finished: @escaping @Sendable (LogError?) -> Void
@@ -79,7 +79,7 @@ final class DirectoryLoad: Sendable {
         for index in threads.indices { turn(index, contents, opened, finish) }
     }
 
-    /// One log at a time on thread `index`, until there are no more.
+    /// Opens logs one at a time on thread `index` until none are left.
     private func turn(
         _ index: Int, _ contents: LogDirectory.Contents, _ opened: @escaping Opened,
         _ finish: @escaping @Sendable () -> Void
@@ -129,7 +129,7 @@ final class DirectoryLoad: Sendable {
         if let offset = opening.damageKept {
             log.warn("damagedBatchKept", ["partition": name, "offset": offset.rawValue])
         }
-        // Thousands of whole logs are told as a number.
+        // Intact logs are only counted, because there may be thousands.
         guard opening.bytesCutOff > 0 || opening.segmentsRemoved > 0 else { return }
         log.info(
             "logRecovered",

@@ -1,7 +1,7 @@
 internal import Model
 internal import Ports
 
-/// Room of one log directory's file system, in bytes; -1 where it is not known.
+/// The total and usable space of a log directory's file system, in bytes, or -1 if unknown.
 struct DirectorySpace: Sendable, Equatable {
     static let unknown = DirectorySpace(total: -1, usable: -1)
 
@@ -9,8 +9,8 @@ struct DirectorySpace: Sendable, Equatable {
     let usable: Int64
 }
 
-/// Measures directories, each on its own thread; what a disk does not tell in time is unknown. Lives on the loop that
-/// asks.
+/// Measures the space of log directories, each on its own background thread. A directory that times out is reported as
+/// unknown. The result is delivered on the calling loop.
 enum SpaceMeasurement {
     static let patience = Duration.seconds(2)
 
@@ -53,7 +53,7 @@ enum SpaceMeasurement {
                 total: try fileSystem.totalBytes(at: path),
                 usable: try fileSystem.freeBytes(at: path))
         } catch {
-            // A disk that does not even tell its size is found out by its next write.
+            // The next write to this disk detects the failure.
             return .unknown
         }
     }

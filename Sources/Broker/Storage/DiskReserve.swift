@@ -3,27 +3,27 @@ internal import Model
 internal import Ports
 internal import Synchronization
 
-/// `.martlet_reserve`: room on the disk of the metadata log that is kept for it alone.
+/// The `.martlet_reserve` file, which reserves disk space for the metadata log.
 ///
-/// A node whose metadata log cannot be written votes no more and follows no more, so a full disk would take it
-/// out of the cluster together with the reads that it could still serve. When a write finds no room, the
-/// reserve is given up, once, and the write is done again; until the reserve is whole again nothing else is
-/// appended on that disk.
+/// A node that cannot write its metadata log can neither vote nor follow the quorum. A full disk would thus remove it
+/// from the cluster although it could still serve reads. When a metadata write runs out of space, the reserve is
+/// released and the write is retried once. All other appends on that disk are blocked until the reserve has been
+/// restored.
 final class DiskReserve: Sendable {
     static let name = ".martlet_reserve"
     static let sizeMin: Int64 = 256 << 10
     static let sizeMax: Int64 = 16 << 20
-    /// Part of the free space that a new reserve takes, so that it stays small on a small disk.
+    /// A new reserve takes the free space divided by this number, so that it stays small on a small disk.
     static let share: Int64 = 16
 
     let size: Int64
     private let path: String
     private let fileSystem: any FileSystem
     private let held = Atomic<Bool>(false)
-    /// Called before the room is given up: nobody else may take it.
+    /// Called before the space is released, to stop other writers from using it.
     private let releasing: @Sendable () -> Void
 
-    /// Does not take the room yet.
+    /// Determines the size of the reserve without allocating it.
     init(
         in directory: String, on fileSystem: any FileSystem,
         releasing: @escaping @Sendable () -> Void
@@ -41,7 +41,7 @@ final class DiskReserve: Sendable {
 
     private static func path(in directory: String) -> String { "\(directory)/\(name)" }
 
-    /// Bytes of the reserve that an earlier run left in `directory`, nil if there is none.
+    /// Returns the size in bytes of the reserve that a previous run left in `directory`, or nil if there is none.
     static func size(
         in directory: String, on fileSystem: any FileSystem
     ) throws(FileError) -> Int64? {
@@ -54,18 +54,18 @@ final class DiskReserve: Sendable {
 
     var isHeld: Bool { held.load(ordering: .acquiring) }
 
-    /// Takes the room, where it is not taken yet. Blocks on the disk; `noSpace` if there is none.
+    /// Allocates the reserve unless it is already held. Blocks on disk I/O. Throws `noSpace` if the disk is full.
     func take() throws(FileError) {
         guard !isHeld else { return }
         let file = try fileSystem.open(path, .create)
         defer { file.close() }
         try file.preallocate(upTo: size)
-        // A reserve's length tells the next start how large it is.
+        // The next startup reads the reserve's size from the file length.
         try file.truncate(to: size)
         held.store(true, ordering: .releasing)
     }
 
-    /// Gives the room up. False if it was given up before.
+    /// Releases the reserved space. Returns false if it was not held.
     func release() throws(FileError) -> Bool {
         guard held.exchange(false, ordering: .acquiringAndReleasing) else { return false }
         releasing()
@@ -73,7 +73,7 @@ final class DiskReserve: Sendable {
         return true
     }
 
-    /// Runs a write, and once more on the room of the reserve if it found none.
+    /// Runs `write`. If it runs out of space, releases the reserve and retries once.
     func backing<Result>(_ write: () throws(LogError) -> Result) throws(LogError) -> Result {
         do throws(LogError) {
             return try write()

@@ -2,8 +2,8 @@ internal import LogStorage
 internal import Ports
 
 extension Flusher {
-    /// Syncs what `tickets` name, files before the directories they were made in, then runs `completion` on
-    /// `loop` with the first failure.
+    /// Syncs the files of `tickets` and then their parent directories. Calls `completion` on `loop` with the first
+    /// error.
     func sync(
         _ tickets: [FlushTicket], on loop: any Loop,
         completion: @escaping @Sendable (FileError?) -> Void

@@ -2,11 +2,11 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// Tells how far the opening of logs at the start is: gauges, `/ready`, and now and then a line. Lives on the metadata
-/// loop until there is nothing left.
+/// A reporter of log loading progress at startup, through gauges, `/ready` and periodic log messages. Runs on the
+/// metadata loop until all logs are open.
 final class LoadingWatch {
     static let interval = Duration.milliseconds(100)
-    /// Looks between two lines for a directory.
+    /// The number of checks between two progress messages for a directory.
     static let looksPerLine = 20
 
     private let loading: LogLoading

@@ -3,18 +3,18 @@ internal import Model
 internal import Ports
 internal import Synchronization
 
-/// One of the node's log directories: its identity, its threads, and whether it can be used.
+/// One of the node's log directories, with its ID, its I/O threads and its health state.
 ///
-///     online ── a write finds no room ─▶ full ── there is room again ─▶ online
-///        └──────── a sync fails ──────────┴──────▶ offline, until the process ends
+///     online ── a write runs out of space ─▶ full ── space is freed ─▶ online
+///        └──────── a sync fails ──────────────┴──────▶ offline, until the process restarts
 ///
 /// Independently of these states, a directory is stalled while a sync is overdue (`StallMonitor`).
 final class LogDirectoryHandle: Sendable {
     let id: DirectoryID
     let path: String
-    /// Syncs and checkpoints: what acknowledgements wait for, and what is watched for stalls.
+    /// The thread for syncs and checkpoints. Acknowledgements wait for it, and it is monitored for stalls.
     let flusher: any Flusher
-    /// What takes long and nobody waits for: removing files, compaction.
+    /// The thread for slow background work, such as file deletion and compaction.
     let background: any Flusher
     /// Bytes that must be free before a full directory is written to again.
     static let roomMin: Int64 = 1 << 20
@@ -22,8 +22,8 @@ final class LogDirectoryHandle: Sendable {
     private let failed = Atomic<Bool>(false)
     private let full = Atomic<Bool>(false)
     private let stalled = Atomic<Bool>(false)
-    /// Names that the checkpoint files may still have rows of, although their logs are gone, each with the
-    /// number of the round in which the log went.
+    /// The deleted logs that may still have entries in the checkpoint files, each with the checkpoint round in which it
+    /// was deleted.
     private let stale = Mutex<(round: Int, written: Int, names: [TopicPartition: Int])>((0, 0, [:]))
     private let kept = Mutex<DiskReserve?>(nil)
     private let isSyncDue = Atomic<Bool>(false)
@@ -35,7 +35,7 @@ final class LogDirectoryHandle: Sendable {
         self.background = background
     }
 
-    /// Makes names durable that have changed here, in one go with those that change until it is done.
+    /// Schedules a sync of the directory's entries. Calls made before that sync starts share it.
     func syncNamesSoon(
         on fileSystem: any FileSystem, failed: @escaping @Sendable (FileError) -> Void
     ) {
@@ -46,15 +46,15 @@ final class LogDirectoryHandle: Sendable {
         }
     }
 
-    /// Where a replica's files lie.
+    /// Returns the path of a replica's log.
     func path(of name: TopicPartition) -> String { "\(path)/\(name)" }
 
-    /// Where the copy of a replica on its way into this directory lies.
+    /// Returns the path of a future replica that is being copied into this directory.
     func path(ofFuture name: TopicPartition, _ id: UUID) -> String {
         "\(path)/\(LogDirectoryName.future(name, id))"
     }
 
-    /// After a failed sync nothing in it is trusted again before a restart.
+    /// True after the directory has failed. It is not used again until the broker restarts.
     var isOffline: Bool { failed.load(ordering: .acquiring) }
 
     /// True while a sync exceeds `log.flush.stall.ms`. The directory stays online.
@@ -63,22 +63,22 @@ final class LogDirectoryHandle: Sendable {
         set { stalled.store(newValue, ordering: .relaxed) }
     }
 
-    // MARK: Room
+    // MARK: Disk space
 
-    /// Nothing is appended until there is room again; what is there is read.
+    /// True while the disk is full. Appends are rejected, and reads continue.
     var isFull: Bool { full.load(ordering: .acquiring) }
 
-    /// The room kept for the metadata log, if it lies here.
+    /// The space reserved for the metadata log, if that log is in this directory.
     var reserve: DiskReserve? {
         get { kept.withLock { $0 } }
         set { kept.withLock { $0 = newValue } }
     }
 
-    /// A write found no room; true for the first to say so.
+    /// Marks the directory as full. Returns true if it was not full before.
     @discardableResult
     func noteFull() -> Bool { !full.exchange(true, ordering: .acquiringAndReleasing) }
 
-    /// Whether a full directory has room again; then it is full no more. Blocks on the disk.
+    /// Clears the full state and returns true if enough space is free again. Blocks on disk I/O.
     func lookForRoom(on fileSystem: any FileSystem) throws(FileError) -> Bool {
         guard isFull else { return false }
         let reserve = reserve
@@ -88,7 +88,7 @@ final class LogDirectoryHandle: Sendable {
         return full.exchange(false, ordering: .acquiringAndReleasing)
     }
 
-    /// What is answered while it is full.
+    /// The error that appends return while the directory is full.
     var noSpace: LogError {
         .file(
             FileError(
@@ -97,21 +97,21 @@ final class LogDirectoryHandle: Sendable {
 
     // MARK: Checkpoints
 
-    /// The log of that name is gone: one that is made anew must not inherit its rows.
+    /// Records that a log was deleted, so that a new log of the same name does not inherit its checkpoint entries.
     func checkpointsOutlive(_ name: TopicPartition) {
         stale.withLock { $0.names[name] = $0.round }
     }
 
-    /// Whether the files may have rows of an earlier log of that name.
+    /// Returns true if the checkpoint files may still have entries for an earlier log of this name.
     func mayInherit(_ name: TopicPartition) -> Bool { stale.withLock { $0.names[name] != nil } }
 
-    /// The newest round of writing all checkpoint files: what it writes may still tell of a log that goes now.
+    /// The latest round of writing all checkpoint files. That round may still list a log that is deleted now.
     var round: Int { stale.withLock { $0.round } }
 
-    /// Whether the files tell no more of logs that went in that round.
+    /// Returns true if the checkpoint files no longer list the logs that were deleted in `round`.
     func areRowsGone(since round: Int) -> Bool { stale.withLock { $0.written > round } }
 
-    /// A round of writing all checkpoint files begins; answers its number.
+    /// Starts a round of writing all checkpoint files and returns its number.
     func checkpointsBegin() -> Int {
         stale.withLock { stale in
             stale.round += 1
@@ -119,7 +119,7 @@ final class LogDirectoryHandle: Sendable {
         }
     }
 
-    /// All files of that round are written: rows of logs that went before it are no more.
+    /// Records that all files of `round` were written, so they no longer list logs that were deleted before it.
     func checkpointsWritten(in round: Int) {
         stale.withLock { stale in
             stale.written = max(stale.written, round)
@@ -127,6 +127,6 @@ final class LogDirectoryHandle: Sendable {
         }
     }
 
-    /// Marks the directory as failed; true for the first to say so.
+    /// Marks the directory as failed. Returns true if it had not failed before.
     func fail() -> Bool { !failed.exchange(true, ordering: .acquiringAndReleasing) }
 }

@@ -5,30 +5,30 @@ internal import Ports
 internal import Synchronization
 internal import Telemetry
 
-/// Opens the logs of all directories at the start, in each directory several at a time
-/// (`num.recovery.threads.per.data.dir`), and hands each to its loop. The loops run meanwhile, so probes are
-/// answered and the quorum forms.
+/// The startup step that opens the logs of all directories and passes each to its event loop, like Kafka's
+/// `LogManager.loadLogs`. Each directory uses `num.recovery.threads.per.data.dir` threads. The loops keep running, so
+/// health probes are served and the quorum can form.
 ///
-///     contents of all directories ─▶ logs of each, on its threads ─▶ directories done ─▶ `finished`
+///     list all directories ─▶ open each directory's logs on its threads ─▶ directories done ─▶ `finished`
 ///
-/// The contents of all directories come first: whether a log is there twice, no directory can tell alone. A directory
-/// that fails on the way is taken offline, unless the node cannot be without it.
+/// All directories are listed first, because duplicate logs can only be detected across directories. A directory that
+/// fails during loading goes offline, unless the node cannot run without it.
 final class LogLoading: Sendable {
-    /// What the broker needs to know before it may register.
+    /// The results that the broker needs before it can register.
     struct Outcome: Sendable {
-        /// Whether the broker brings what it had.
+        /// The previous registration, if the broker still has all of its data.
         var previousRun = PreviousRun()
-        /// Why the node cannot go on.
+        /// A fatal error that prevents the node from starting.
         var fault: String?
     }
 
     private struct State {
         var contents: [DirectoryID: LogDirectory.Contents] = [:]
-        /// Names of logs that lie in several directories.
+        /// The names of logs that exist in more than one directory.
         var twins: Set<TopicPartition> = []
         var missing: Int
         var fault: String?
-        /// A log has lost what was synced.
+        /// True if synced data is missing from a log.
         var isDamaged = false
     }
 
@@ -41,7 +41,7 @@ final class LogLoading: Sendable {
     private let now: Timestamp
     private let finished: @Sendable (Outcome) -> Void
 
-    /// `finished` is called once, from some thread.
+    /// `finished` is called once, on an unspecified thread.
     init(
         node: Node, shards: [LoopBound<Shard>], directories: [OpenDirectory], now: Timestamp,
         finished: @escaping @Sendable (Outcome) -> Void
@@ -57,7 +57,7 @@ final class LogLoading: Sendable {
         state = Mutex(State(missing: directories.count))
     }
 
-    /// Directories, with what is left to do in them.
+    /// The remaining work in each directory.
     var progress: [(path: String, left: DirectoryLoad.Left)] {
         zip(directories, loads).map { ($0.handle.path, $1.left) }
     }
@@ -78,7 +78,7 @@ final class LogLoading: Sendable {
             for fault in contents.faults { log.warn("checkpointDamaged", ["cause": fault]) }
             for path in contents.ignored { log.warn("directoryIgnored", ["path": path]) }
             keepRowsOfTheGone(contents, open.handle)
-            // Loops know of moves before they see the metadata.
+            // Post the move markers now, so that the shards have them before they apply metadata.
             for mark in contents.files.compactMap({ MoveMark(fileName: $0, in: open.handle.path) })
             {
                 shards[node.shardIndex(of: mark.key)].post { $0.moveMarks.append(mark) }
@@ -96,8 +96,8 @@ final class LogLoading: Sendable {
         if isLast { openLogs() }
     }
 
-    /// The mark of an orderly stop goes; what it says stays in the note, should the process end before it has
-    /// registered.
+    /// Copies the broker epoch from the clean shutdown marker to the registration file. The marker is about to be
+    /// removed, and the epoch must survive a crash before the broker has registered.
     private func keepMark(of open: OpenDirectory) throws(LogError) {
         guard node.configuration.isBroker, let mark = try open.directory.cleanShutdown() else {
             return
@@ -111,7 +111,7 @@ final class LogLoading: Sendable {
         }
     }
 
-    /// Rows of logs that are gone must not be taken for those of a later topic of that name.
+    /// Marks checkpoint entries without a log as stale, so that a later topic of the same name does not inherit them.
     private func keepRowsOfTheGone(
         _ contents: LogDirectory.Contents, _ handle: LogDirectoryHandle
     ) {
@@ -124,7 +124,8 @@ final class LogLoading: Sendable {
         }
     }
 
-    /// An empty log must not lead in the place of one that is gone.
+    /// Reports data loss for logs that the checkpoints list but no directory has. An empty replacement must not become
+    /// leader.
     private func noteMissing(_ all: [DirectoryID: LogDirectory.Contents]) {
         let present = Set(all.values.flatMap { $0.logs.map(\.partition) })
         for contents in directories.compactMap({ all[$0.handle.id] }) {
@@ -140,7 +141,8 @@ final class LogLoading: Sendable {
         }
     }
 
-    /// Who moves a log by hand does not move its rows.
+    /// Identifies logs that an operator may have moved by hand, whose checkpoint entries are still in another
+    /// directory.
     private func noteMoved(_ all: inout [DirectoryID: LogDirectory.Contents]) {
         var left: Set<TopicPartition> = []
         for contents in all.values {
@@ -152,9 +154,9 @@ final class LogLoading: Sendable {
         }
     }
 
-    /// Of logs that lie in two directories, those make way that were never synced. The power failed before that, their
-    /// directory was offline at the next start, and another log of the name was made elsewhere. A power loss could have
-    /// taken all that they hold; it is kept all the same.
+    /// Renames duplicate logs that were never synced as stray logs. Such a duplicate arises when power fails before the
+    /// first sync, the directory is offline at the next startup, and the log is recreated elsewhere. None of its data
+    /// was durable, but the files are kept anyway.
     private func setAsideUnsynced(_ all: inout [DirectoryID: LogDirectory.Contents]) {
         var counts: [TopicPartition: Int] = [:]
         for contents in all.values {
@@ -180,8 +182,8 @@ final class LogLoading: Sendable {
         }
     }
 
-    /// A log that was never synced gets a name that says so. Should the old name come back with a loss of power, the
-    /// next start does this again.
+    /// Renames a log that was never synced as a stray log. If a power loss undoes the rename, the next startup repeats
+    /// it.
     private func setAside(
         _ name: TopicPartition, in directory: LogDirectoryHandle, because cause: String
     ) throws(LogError) {
@@ -198,14 +200,14 @@ final class LogLoading: Sendable {
             ])
     }
 
-    /// The first sync of a log makes durable which topic it is of. Where a recovery point says that there was one, the
-    /// file that tells the topic was damaged later, and the log may be the good one.
+    /// Returns true if the log has never been synced. The first sync makes the topic ID durable. If the recovery point
+    /// shows a sync, a missing topic ID means that its file was corrupted later, and the log may be the valid one.
     private func isUnsynced(_ name: TopicPartition, _ contents: LogDirectory.Contents) -> Bool {
         !contents.areRecoveryPointsLost && contents.recoveryPoints[name, default: .zero] == .zero
     }
 
-    /// Among logs of one name the metadata chooses (`Shard.chooseAmongTwins`), if each says which topic it is of. Else
-    /// nobody here can.
+    /// Records duplicate logs for `Shard.chooseAmongTwins`, which resolves them from the metadata. Startup fails if one
+    /// of them has no topic ID.
     private func noteTwins(_ contents: [DirectoryID: LogDirectory.Contents]) {
         var places: [TopicPartition: [String]] = [:]
         for open in directories {
@@ -222,14 +224,14 @@ final class LogLoading: Sendable {
         }
     }
 
-    /// What an operator is told who has to choose.
+    /// Returns the error message for duplicate logs that an operator must resolve.
     static func fault(ofTwins name: TopicPartition, at paths: [String]) -> String {
         "\(name) is in \(paths.joined(separator: " and in ")): keep the one that is complete, most "
             + "likely that of the directory which did not fail, and move the other away"
     }
 
-    /// A copy without the log that it was made of is complete: the process ended between the two renames of an
-    /// exchange. Unless that log is in a directory that is offline, it is the log.
+    /// Promotes each future log that has no current log. Such a copy is complete, because the process crashed between
+    /// the two renames of a swap. Does nothing while a directory is offline, since the current log may be there.
     private func promote(
         _ contents: inout [DirectoryID: LogDirectory.Contents]
     ) throws(FileError) {
@@ -243,7 +245,7 @@ final class LogLoading: Sendable {
                 try node.world.fileSystem.syncDirectory(open.handle.path)
                 log.info("copyTakenForLog", ["partition": name, "path": target])
                 contents[id]?.logs.append((name, target))
-                // What the old directory's files say of the log holds for its copy.
+                // The old directory's checkpoint entries also apply to the copy.
                 let all = Array(contents.values)
                 func row(_ rows: KeyPath<LogDirectory.Contents, [TopicPartition: Offset]>)
                     -> Offset?
@@ -259,7 +261,7 @@ final class LogLoading: Sendable {
         }
     }
 
-    /// No directory of the node is offline.
+    /// True if none of the node's log directories is offline.
     private var isWhole: Bool {
         directories.count == node.configuration.logDirectories.count
             && directories.allSatisfy { !$0.handle.isOffline }
@@ -328,9 +330,9 @@ final class LogLoading: Sendable {
                 isTwin: state.withLock { $0.twins.contains(name) }))
     }
 
-    /// Nothing tells which topic a log is of. One that was never synced may be of a topic that is gone, while another
-    /// has its name, and even its leader epoch: its records must not count as that one's. A synced log has only lost
-    /// the file that told, and waits for a topic of its name.
+    /// Handles a log without a topic ID. If it was never synced, it becomes a stray log: it may belong to a deleted
+    /// topic, and must not be adopted by a new one with the same name and leader epoch. A synced log has only lost
+    /// `partition.metadata`, and is left in place for a topic of its name.
     private func withoutOwner(
         _ name: TopicPartition, _ opened: PartitionLog, _ contents: LogDirectory.Contents,
         _ open: OpenDirectory
@@ -374,13 +376,14 @@ final class LogLoading: Sendable {
 
     // MARK: Moves
 
-    /// Moves between directories go on: the copies follow the logs, which are with their loops by now. Nobody waits for
-    /// them.
+    /// Opens future logs in the background to resume their moves. The current logs are already with their loops, and
+    /// startup does not wait for the copies.
     private func openFutures(_ contents: LogDirectory.Contents?, _ handle: LogDirectoryHandle) {
         for (name, path) in contents?.futures ?? [] {
             handle.background.perform { [self] in
                 do throws(LogError) {
-                    // It ends at its first gap, which a power loss may have made. That of a compacted log begins anew.
+                    // The copy is truncated at its first gap, which a power loss may have caused. A compacted log is
+                    // copied again.
                     let opened = try PartitionLog.open(
                         name, topicID: nil, in: path, on: node.world.fileSystem, now: now)
                     guard let id = opened.topicID else {

@@ -1,18 +1,18 @@
 internal import Model
 internal import Ports
 
-/// An empty file in the directory that a replica has left, whose name says where the log went:
-/// `.martlet_moved.<topic id>.<partition>.<directory id>`. It goes when the controller knows.
+/// An empty marker file in the directory that a replica has moved out of. Its name records the destination:
+/// `.martlet_moved.<topic id>.<partition>.<directory id>`. It is deleted once the controller has recorded the move.
 ///
-/// A node that starts without the new directory would otherwise begin an empty log in the old one, where the controller
-/// still has it in sync.
+/// Without it, a node that starts with the new directory offline would create an empty log in the old one, where the
+/// controller still considers the replica in sync.
 struct MoveMark: Hashable, Sendable {
     private static let prefix = ".martlet_moved"
 
     let key: PartitionKey
-    /// Where the log lies now.
+    /// The directory that now holds the log.
     let target: DirectoryID
-    /// The directory that it has left, and that holds the mark.
+    /// The path of the source directory, which holds the marker.
     let left: String
 
     init(_ key: PartitionKey, to target: DirectoryID, from left: String) {
@@ -21,7 +21,7 @@ struct MoveMark: Hashable, Sendable {
         self.left = left
     }
 
-    /// Nil for any other file.
+    /// Parses a marker's file name. Returns nil for any other file.
     init?(fileName: String, in left: String) {
         let parts = fileName.split(separator: ".")
         guard parts.count == 4, fileName.hasPrefix(Self.prefix + "."),
@@ -35,12 +35,12 @@ struct MoveMark: Hashable, Sendable {
     private var name: String { "\(Self.prefix).\(key.topicID).\(key.partition).\(target)" }
     private var path: String { "\(left)/\(name)" }
 
-    /// Blocks on the disk.
+    /// Creates the marker. Blocks on disk I/O.
     func write(on fileSystem: any FileSystem) throws(FileError) {
         try fileSystem.leaveMark(name, in: left)
     }
 
-    /// It may come back after a loss of power, and go then.
+    /// Deletes the marker without a sync. If it reappears after a power loss, it is deleted again.
     func remove(on fileSystem: any FileSystem) throws(FileError) {
         guard fileSystem.exists(path) else { return }
         try fileSystem.remove(path)

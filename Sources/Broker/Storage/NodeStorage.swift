@@ -6,26 +6,26 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// A log that was found on disk, on its way to its loop.
+/// A log that was found on disk at startup and is being passed to its event loop.
 struct FoundLog {
     let key: PartitionKey
     let log: PartitionLog
     let directory: LogDirectoryHandle
     let highWatermark: Offset
-    /// A copy on its way into `directory`, of a log in another.
+    /// True for a future log that is being copied into `directory` from another directory.
     var isFuture = false
     /// Another directory has a log of that name too.
     var isTwin = false
 }
 
-/// What of the node's directories is opened before the loops run: the metadata log, and what formatting laid down. The
-/// logs of partitions follow (`LogLoading`).
+/// The storage that is opened before the event loops run: the metadata log and the bootstrap metadata. Partition logs
+/// are opened later by `LogLoading`.
 final class NodeStorage {
     let clusterID: String
     let metadata: MetadataStore
     /// Identity of the directory that holds the metadata log.
     let metadataID: DirectoryID
-    /// What formatting laid down for a new cluster.
+    /// The bootstrap records that `storage format` wrote for a new cluster.
     let bootstrap: [MetadataRecord]
 
     private init(
@@ -38,8 +38,8 @@ final class NodeStorage {
         self.bootstrap = bootstrap
     }
 
-    /// Keeps room for the metadata log in its directory. On a disk that is full already, what an earlier run
-    /// kept is given up at once: opening logs may have to write.
+    /// Reserves disk space for the metadata log. If the disk is already full, the reserve from the previous run is
+    /// released immediately, because opening logs may need to write.
     private static func keepRoom(
         in home: OpenDirectory, _ all: [LogDirectoryHandle], _ fileSystem: any FileSystem,
         _ log: Log
@@ -50,7 +50,7 @@ final class NodeStorage {
             do throws(FileError) {
                 return try fileSystem.volume(of: handle.path) == volume
             } catch {
-                // It may be one.
+                // Assume that it is on the same volume.
                 return true
             }
         }
@@ -73,7 +73,7 @@ final class NodeStorage {
         }
     }
 
-    /// Opens the metadata log of what was checked.
+    /// Opens the metadata log in the validated storage.
     static func open(
         _ checked: CheckedStorage, world: World, log: Log
     ) throws(StartError) -> NodeStorage {
@@ -95,8 +95,8 @@ final class NodeStorage {
             metadata.reserve = home.handle.reserve
             let opening = metadata.log.opening
             if opening.bytesCutOff > 0 || opening.segmentsRemoved > 0 {
-                // The end of a write that a power cut tore is as usual; anything more is damage, which one of several
-                // controllers gets again from the others.
+                // A torn last write is normal after a power loss. Anything more is corruption, which a controller can
+                // repair from the other controllers if there are any.
                 log.warn(
                     "metadataLogCut",
                     [

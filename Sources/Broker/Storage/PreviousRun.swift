@@ -1,24 +1,24 @@
 internal import Model
 
-/// What the directories of a starting broker say of the run before.
+/// The state of a broker's previous run, as recorded in its log directories.
 struct PreviousRun: Hashable, Sendable {
-    /// The registration under which all directories were last used, `.none` if they do not agree: then one of
-    /// them is new or was put back, and what was promised may not be there.
+    /// The broker epoch under which all directories were last used, or `.none` if they disagree. In that case a
+    /// directory is new or was restored, and acknowledged records may be missing.
     private(set) var epoch = BrokerEpoch.none
-    /// The incarnation of a process that died before it noted whether it was registered; nil if none did.
+    /// The incarnation ID of a process that exited before it stored the result of its registration, if any.
     private(set) var attempt: UUID?
 
-    /// Of a broker without directories.
+    /// Creates the state of a broker with no known previous run.
     init() {}
 
-    /// - Parameter notes: of each directory; nil of one that has none.
+    /// - Parameter notes: The stored registration of each directory, or nil for a directory without one.
     init(_ notes: [RegistrationNote?]) {
         let epochs = Set(notes.map { $0?.epoch ?? .none })
         if let only = epochs.first, epochs.count == 1 { epoch = only }
-        // Where some directories have noted more than others, all that was noted of the process may be old.
+        // Use the incarnation ID only if all directories agree. Otherwise it may be outdated.
         if Set(notes).count == 1 { attempt = notes.first??.attempt }
     }
 
-    /// Something that was durable is gone: nothing counts of what was promised, under whichever registration.
+    /// Discards the previous registration because durable data was lost and earlier acknowledgements no longer hold.
     mutating func damaged() { self = PreviousRun() }
 }

@@ -2,12 +2,12 @@ internal import Bytes
 internal import Model
 internal import Ports
 
-/// What `.martlet_registration` says of the run before.
+/// The previous run's registration, as stored in `.martlet_registration`.
 struct RegistrationNote: Hashable, Sendable {
-    /// The registration under which the directory was last used; `.none` if what was promised there may be gone.
+    /// The broker epoch under which the directory was last used, or `.none` if acknowledged records may have been lost.
     var epoch: BrokerEpoch
-    /// The incarnation of a process that asked for another registration. It may have it, but was not unfenced
-    /// under it: that is noted first.
+    /// The incarnation ID of a process that requested a new registration. The request may have succeeded, but the
+    /// broker was never unfenced, because it stores the new epoch first.
     var attempt: UUID?
 
     init(_ epoch: BrokerEpoch, attempt: UUID? = nil) {
@@ -16,18 +16,19 @@ struct RegistrationNote: Hashable, Sendable {
     }
 }
 
-/// `.martlet_registration` in each log directory: the broker epoch under which it is in use.
+/// The `.martlet_registration` file in each log directory, which stores the broker epoch under which the directory is
+/// in use.
 ///
-/// Kafka knows only the mark of an orderly stop, and takes a broker that stopped otherwise for one that may
-/// have lost its tail (KIP-966). Here an acknowledgement means disk, so a killed broker that comes back on the
-/// directories it had holds all it has promised: it tells this epoch, and stays eligible.
+/// Kafka has only the clean shutdown marker, and assumes that any other shutdown may have lost the log's tail
+/// (KIP-966). Martlet syncs before it acknowledges, so a killed broker that restarts with the same directories has
+/// every acknowledged record. It reports the stored epoch and remains eligible for leadership.
 ///
-/// A process that registers cannot know whether it did before it has the answer. So it notes first that it will,
-/// and as which incarnation, and is not unfenced before the answer is noted. Killed in between, its successor asks
-/// as the same incarnation, and is told the epoch.
+/// A process cannot know whether its registration succeeded until the response arrives. It therefore stores its
+/// incarnation ID before it registers, and is not unfenced until it has stored the response. If it is killed in
+/// between, the next process registers with the same incarnation ID and receives the epoch.
 ///
-/// After the epoch and the attempt, if there is one, come the node's directories, a line each, id and path: so a
-/// node with a dead disk knows which directory it is without.
+/// The file contains the epoch, the incarnation ID if any, and one line per directory with its ID and path. That list
+/// lets a node identify a directory whose disk has failed.
 struct RegistrationFile: Sendable {
     static let name = ".martlet_registration"
     private static let attemptWord = "incarnation "
@@ -42,7 +43,7 @@ struct RegistrationFile: Sendable {
 
     private var path: String { "\(directory)/\(Self.name)" }
 
-    /// No node has so many directories that its file would be longer.
+    /// The read limit in bytes, which is enough for any realistic number of directories.
     private static let sizeMax = 1 << 16
 
     private var lines: [Substring] {
@@ -52,12 +53,12 @@ struct RegistrationFile: Sendable {
             let text = try file.read(at: 0, count: Self.sizeMax).utf8 ?? ""
             return text.split(separator: "\n")
         } catch {
-            // Not knowing is the safe answer: the controller then counts on nothing here.
+            // Treating the file as missing is safe: the controller then assumes that this broker may have lost data.
             return []
         }
     }
 
-    /// The note; nil if there is no file or it cannot be read.
+    /// Returns the stored registration, or nil if the file is missing or unreadable.
     func read() -> RegistrationNote? {
         let lines = lines
         guard let epoch = lines.first.flatMap({ Int64($0) }) else { return nil }
@@ -69,7 +70,7 @@ struct RegistrationFile: Sendable {
         return note
     }
 
-    /// The node's directories at that registration, by path.
+    /// Returns the IDs of the node's directories at the stored registration, by path.
     func directories() -> [String: DirectoryID] {
         var known: [String: DirectoryID] = [:]
         for line in lines.dropFirst() {
@@ -80,16 +81,16 @@ struct RegistrationFile: Sendable {
         return known
     }
 
-    /// Takes the file away durably: from now on only an orderly end counts. Blocks on the disk.
+    /// Deletes the file durably, after which only a clean shutdown marker preserves the epoch. Blocks on disk I/O.
     func remove() throws(FileError) {
         guard fileSystem.exists(path) else { return }
         try fileSystem.remove(path)
         try fileSystem.syncDirectory(directory)
     }
 
-    /// Replaces the file durably. Blocks on the disk.
+    /// Replaces the file durably. Blocks on disk I/O.
     ///
-    /// - Parameter directories: all of the node, failed ones too.
+    /// - Parameter directories: All directories of the node, including failed ones.
     func write(_ note: RegistrationNote, _ directories: [LogDirectoryHandle]) throws(FileError) {
         let attempt = note.attempt.map { "\(Self.attemptWord)\($0)\n" } ?? ""
         let known = directories.filter { $0.id != .lost }.map { "\($0.id) \($0.path)\n" }
@@ -102,8 +103,8 @@ struct RegistrationFile: Sendable {
         try fileSystem.rename(temporary, to: path)
         try fileSystem.syncDirectory(directory)
     }
-    /// Replaces the file, or removes it if the disk has no room: an old note must not be believed. Blocks on the
-    /// disk.
+    /// Replaces the file, or deletes it if the disk is full, so that a stale registration is never used. Blocks on disk
+    /// I/O.
     func replace(
         with note: RegistrationNote, _ directories: [LogDirectoryHandle]
     ) throws(FileError) {

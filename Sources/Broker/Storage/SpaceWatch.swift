@@ -2,8 +2,8 @@ internal import LogStorage
 internal import Ports
 internal import Telemetry
 
-/// Looks after directories whose disk is full, until there is room again: what retention no longer keeps goes
-/// at once, and the room is measured every second. Lives on the metadata loop.
+/// A monitor for log directories whose disk is full. Every second, until space is available, it runs retention and
+/// measures the free space. Runs on the metadata loop.
 final class SpaceWatch {
     static let interval = Duration.seconds(1)
 
@@ -27,7 +27,7 @@ final class SpaceWatch {
         for handle in full { measure(handle) }
     }
 
-    /// On the directory's own thread: a disk that hangs must not hold the loop.
+    /// Measures free space on the directory's background thread, so that a hung disk does not block the loop.
     private func measure(_ handle: LogDirectoryHandle) {
         let (fileSystem, log) = (node.world.fileSystem, node.log)
         handle.background.perform {

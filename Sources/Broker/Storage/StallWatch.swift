@@ -1,11 +1,10 @@
 internal import Model
 
-/// Tells a disk that does not answer from a process that did not run.
+/// A detector of stalled syncs that distinguishes an unresponsive disk from a paused process.
 ///
-/// A process that was stopped (SIGSTOP, a paused container, a machine that slept) finds its sync begun long ago
-/// when it goes on, though the disk had no chance to say that it was done. So what counts is not how long ago a
-/// sync began but for how long this process has watched it: of the time between two looks no more than
-/// `gapMax`.
+/// After a pause (SIGSTOP, a paused container, a suspended machine), a sync appears to have been running for a long
+/// time although the disk may be healthy. The detector therefore counts only the time for which the process has
+/// observed the sync. Each interval between two checks counts as at most `gapMax`.
 ///
 /// After an overdue sync completes, the next ones may take twice as long. A disk that is permanently slower than
 /// `limit` therefore counts as slow and not as stalled.
@@ -15,11 +14,11 @@ struct StallWatch: Sendable {
     /// How long the threshold stays raised after the last sync that exceeded `limit`.
     static let raisedLimitLifetime = Duration.seconds(60)
 
-    /// How long a sync may run while it is watched.
+    /// The observed duration after which a sync is overdue.
     let limit: Duration
-    /// The most that passes between two looks of a process that runs.
+    /// The longest expected interval between two checks while the process is running.
     let gapMax: Duration
-    /// When the sync that is watched began; nil if none ran at the last look.
+    /// The start time of the observed sync, or nil if none was running at the last check.
     private var watched: Instant?
     private var watchedFor = Duration.zero
     private var lookedAt: Instant?
@@ -30,7 +29,7 @@ struct StallWatch: Sendable {
         self.gapMax = gapMax
     }
 
-    /// A look at the disk, on a timer. True once the sync under way has been watched for longer than `limit`.
+    /// Performs a periodic check. Returns true once the current sync has been observed for longer than the threshold.
     mutating func isOverdue(busySince: Instant?, now: Instant) -> Bool {
         defer { lookedAt = now }
         if watched != busySince {

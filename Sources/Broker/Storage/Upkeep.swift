@@ -4,8 +4,8 @@ internal import Model
 internal import Ports
 internal import Telemetry
 
-/// What is done from time to time: checkpoints, lagging followers, old segments; and closing
-/// the logs at the end. Lives on the metadata loop; the disk's part runs on each directory's flusher.
+/// The scheduler of periodic log maintenance: checkpoints, ISR shrinking, retention and producer expiration. It also
+/// closes the logs at shutdown. Runs on the metadata loop, with disk I/O on each directory's flusher.
 final class Upkeep {
     static let descriptorCheckInterval = Duration.seconds(1)
 
@@ -17,7 +17,7 @@ final class Upkeep {
     private var isStopped = false
     private var isRoundRunning = false
     private var isRoundWanted = false
-    /// How often logs were asked for their offsets.
+    /// The number of times that offsets have been collected from the logs.
     private var gatherings = 0
     /// For each checkpoint file, the number of the newest gathering that has completed.
     private var newestGathering: [OffsetCheckpoint.Kind: Int] = [:]
@@ -33,7 +33,7 @@ final class Upkeep {
         space = SpaceWatch(node: node, directories: directories, shards: shards)
     }
 
-    /// All logs are open.
+    /// Starts the periodic tasks. Called once all logs are open.
     func start() {
         guard !isStopped else { return }
         isStarted = true
@@ -68,7 +68,7 @@ final class Upkeep {
 
     // MARK: Checkpoints
 
-    /// Writes what all logs say to the directories' checkpoint files.
+    /// Writes one kind of offset of all logs to the directories' checkpoint files.
     private func checkpoint(_ kind: OffsetCheckpoint.Kind) {
         gather([kind]) { upkeep, gathered in
             for open in upkeep.directories where !open.handle.isOffline {
@@ -98,8 +98,8 @@ final class Upkeep {
         }
     }
 
-    /// Writes all checkpoint files soon: logs wait for it, because what the files say is too much for them. Before all
-    /// logs are open they would say too little.
+    /// Schedules a write of all checkpoint files, because some logs are blocked by entries that are stale or too high.
+    /// The write is deferred until all logs are open, since the files would otherwise be incomplete.
     func checkpointsWanted() {
         isRoundWanted = true
         guard isStarted, !isRoundRunning, !isStopped else { return }
@@ -123,7 +123,7 @@ final class Upkeep {
         }
     }
 
-    /// Logs go on waiting for what a full disk did not take: it is tried again.
+    /// Ends a round, and retries it after a delay if a full disk prevented a write. The blocked logs keep waiting.
     private func roundEnded(_ isAllWritten: Bool) {
         isRoundRunning = false
         guard isAllWritten else {
@@ -139,7 +139,7 @@ final class Upkeep {
         OffsetCheckpoint.Kind.recoveryPoint, .logStart, .highWatermark, .cleaner,
     ]
 
-    /// What all logs said when they were asked for the `number`-th time.
+    /// The offsets of all logs from the `number`-th collection.
     private struct Gathered {
         let number: Int
         let offsets: CloseGather.Offsets
@@ -167,7 +167,7 @@ final class Upkeep {
         }
     }
 
-    /// Writes one directory's files on its own thread, then tells the logs that wait for it.
+    /// Writes one directory's checkpoint files on its flusher, then notifies the logs that are waiting for them.
     private func write(
         _ kinds: [OffsetCheckpoint.Kind], _ gathered: Gathered, to open: OpenDirectory,
         round: Int? = nil, then done: @escaping (Upkeep, _ isWritten: Bool) -> Void
@@ -210,21 +210,21 @@ final class Upkeep {
         node.log.error("diskFull", ["directory": open.handle.path, "cause": error])
     }
 
-    /// First makes everything durable that a restart would otherwise have to check, then says so.
+    /// Syncs everything that recovery would otherwise have to validate, then checkpoints the recovery points.
     private func checkpointRecovery() {
         let me = LoopBound(self, on: loop)
         for shard in shards { shard.post { $0.begin(.checkpoints) } }
-        // The syncs take their time; what they reached is written with the next round at the latest.
+        // Give the syncs time to finish. Those that finish later are covered by the next checkpoint.
         loop.arm(at: loop.now + .seconds(2)) { me.take().checkpoint(.recoveryPoint) }
     }
 
-    /// Not all who open files ask before.
+    /// Checks for a descriptor shortage periodically, because not all code calls `mayOpenFiles` before opening a file.
     private func checkDescriptors() {
         guard node.world.fileSystem.descriptorSupply > .ample else { return }
         shards[0].post { $0.descriptors.beginRoundsIfDue() }
     }
 
-    /// What is in the directory is not to be trusted, or not to be had: its leaders move.
+    /// Takes an unreliable or inaccessible directory offline and notifies the controller, which elects other leaders.
     private func failed(_ open: OpenDirectory, _ event: StaticString, _ cause: String) {
         guard open.handle.fail() else { return }
         node.log.error("\(event)", ["directory": open.handle.path, "cause": cause])
@@ -233,12 +233,12 @@ final class Upkeep {
         shards[0].post { $0.cluster?.run { $0.directoryFailed(id) } }
     }
 
-    // MARK: The end
+    // MARK: Shutdown
 
-    /// Closes all logs, writes the checkpoints and, last, the mark of an orderly stop.
+    /// Closes all logs, writes the checkpoint files, and finally writes the clean shutdown marker.
     func closeLogs(epoch: BrokerEpoch, _ done: @escaping @Sendable () -> Void) {
         isStopped = true
-        // What is not all open is left as after a kill: nothing was written, and no mark was left.
+        // If the logs are still loading, leave them as after a crash, without checkpoints or a clean shutdown marker.
         guard isStarted else { return release(done) }
         let closing = CloseGather(missing: shards.count) { [weak self] failed in
             self?.finish(epoch, failed, done)
@@ -263,7 +263,7 @@ final class Upkeep {
             }, on: loop)
         for open in directories {
             let id = open.handle.id
-            // Behind whatever the directory's flusher still has to do, so that nothing older is written last.
+            // Queue behind the flusher's pending work, so that an older checkpoint cannot overwrite this one.
             open.handle.flusher.perform {
                 defer { last.post { $0() } }
                 guard !open.handle.isOffline else { return }
@@ -289,7 +289,7 @@ final class Upkeep {
     }
 }
 
-/// Gathers offsets from all loops, and in which directories a log could not be closed.
+/// A collector of the offsets from all event loops, and of the directories in which a log failed to close.
 final class CloseGather {
     typealias Offsets = [OffsetCheckpoint.Kind: [DirectoryID: [TopicPartition: Offset]]]
 

@@ -1,17 +1,17 @@
 internal import Model
 internal import Synchronization
 
-/// Bytes a second that all loops of a node keep to together, for work that can wait: compaction, scrubbing.
+/// A byte rate limiter for background work such as compaction and scrubbing, shared by all event loops of a node.
 ///
-/// Each piece of work is paid for afterwards, behind what others have to pay; so the mean is the rate, however many
-/// take part.
+/// Each unit of work is charged after it has run, and its delay is added to the delays already outstanding. The average
+/// rate therefore holds for any number of callers.
 final class WorkRate: Sendable {
-    /// One piece is paid for in a minute, however slow the rate: it may be raised at run time.
+    /// The longest delay for one unit of work, in seconds, so that a rate raised at run time takes effect promptly.
     private static let pauseMax = 60.0
 
     private let paidUntil = Mutex(Instant.zero)
 
-    /// `bytes` were read or written. Answers from when on more may be.
+    /// Records that `bytes` were read or written, and returns the earliest time for the next unit of work.
     func spend(_ bytes: Int, at now: Instant, rate: Double) -> Instant {
         let seconds = min(Double(bytes) / max(rate, 1), Self.pauseMax)
         return paidUntil.withLock { until in

@@ -1,10 +1,10 @@
 public import Model
 internal import WireMessages
 
-/// Access rules (KIP-140, 290).
+/// ACL operations (KIP-140, KIP-290).
 extension Admin {
-    /// The rules that a filter means, in the order of their resources. Fails with SECURITY_DISABLED where the cluster
-    /// has no authorizer.
+    /// Returns the ACLs that match the filter, grouped by resource. Fails with SECURITY_DISABLED if the cluster has no
+    /// authorizer.
     public func describeAccessRules(
         _ filter: AccessFilter
     ) async throws(ClientError) -> [AccessRule] {
@@ -29,7 +29,8 @@ extension Admin {
         }
     }
 
-    /// Adds rules. Those before one that is refused are added all the same.
+    /// Creates ACLs and throws the first error. The operation is not atomic: ACLs before a rejected one are still
+    /// created.
     public func createAccessRules(_ rules: [AccessRule]) async throws(ClientError) {
         let request = CreateAclsRequest(
             creations: rules.map {
@@ -45,7 +46,7 @@ extension Admin {
         }
     }
 
-    /// Removes the rules that any of the filters means, in one step, and answers with them.
+    /// Deletes the ACLs that match any of the filters in a single request, and returns the deleted ACLs.
     public func deleteAccessRules(
         _ filters: [AccessFilter]
     ) async throws(ClientError) -> [AccessRule] {

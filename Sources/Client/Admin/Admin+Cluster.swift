@@ -3,7 +3,7 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// The servers of the cluster, of the kind that this client asks.
+    /// Describes the cluster's brokers, or its controllers if the client is bootstrapped from controllers.
     public func describeCluster(
         includingFenced: Bool = false
     ) async throws(ClientError) -> ClusterDescription {
@@ -12,7 +12,7 @@ extension Admin {
             var request = DescribeClusterRequest()
             request.endpointType = configuration.endpointType == .controllers ? 2 : 1
             request.includeFencedBrokers = includingFenced
-            // The defaults of the newer fields are the behaviour of version 0.
+            // Require a newer version only if a field that it added differs from its default.
             let lowest: Int16 = includingFenced ? 2 : request.endpointType == 2 ? 1 : 0
             let answer = try await ask(request, versions: lowest...2, within: left).message
             try answer.errorCode.check(answer.errorMessage)
@@ -29,7 +29,7 @@ extension Admin {
         }
     }
 
-    /// The metadata quorum, from its leader.
+    /// Describes the metadata quorum as its leader sees it.
     ///
     /// - Parameter limit: the timeout; the default is `operationTimeout`.
     public func describeQuorum(
@@ -80,7 +80,7 @@ extension Admin {
             endpoints: endpoints)
     }
 
-    /// What a server speaks: a given one, or any.
+    /// Returns the API versions and features of `node`, or of any server if `node` is nil.
     public func apiVersions(
         of node: BrokerID? = nil
     ) async throws(ClientError) -> NodeApiVersions {

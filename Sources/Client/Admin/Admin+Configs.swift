@@ -3,7 +3,7 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// The configuration of each resource, with where its values come from; entries ascend by name.
+    /// Returns each resource's configuration entries with their sources, sorted by name.
     public func describeConfigs(
         _ resources: [ConfigResource]
     ) async throws(ClientError) -> [(resource: ConfigResource, entries: [ConfigEntry])] {
@@ -41,8 +41,8 @@ extension Admin {
         return values
     }
 
-    /// The names of what has configuration of this kind, ascending. Topics and brokers are all named,
-    /// groups and client metrics only where something was set (KIP-1142).
+    /// Returns the sorted names of the configurable resources of this kind (KIP-1142). All topics and brokers are
+    /// listed. Groups and client metrics are listed only if they have a setting.
     public func listConfigResources(
         _ kind: ConfigResource.Kind
     ) async throws(ClientError) -> [Identifier] {
@@ -55,7 +55,8 @@ extension Admin {
         }
     }
 
-    /// What was asked for, or a refusal that does not change by asking again: a topic that is not there.
+    /// Runs `attempt` and returns UNKNOWN_TOPIC_OR_PARTITION as a failure result instead of throwing it, so that
+    /// `retrying` does not retry it.
     private func settled<R>(
         _ attempt: () async throws(ClientError) -> R
     ) async throws(ClientError) -> Result<R, ClientError> {
@@ -93,7 +94,7 @@ extension Admin {
         }.sorted { $0.name < $1.name }
     }
 
-    /// What a broker is configured with only that broker knows.
+    /// Returns the node to query for a resource. Only a broker itself knows its own configuration.
     private func destination(for resource: ConfigResource) -> Destination {
         switch resource.kind {
         case .broker, .brokerLogger:
@@ -103,7 +104,7 @@ extension Admin {
         }
     }
 
-    /// Changes single values, all or none of a resource's (KIP-339).
+    /// Changes individual configuration values of a resource atomically (KIP-339).
     public func alterConfigs(
         of resource: ConfigResource, _ changes: [ConfigChange], validateOnly: Bool = false
     ) async throws(ClientError) {
@@ -128,8 +129,8 @@ extension Admin {
         request.resources = [entry]
         request.validateOnly = validateOnly
         let asked = request
-        // Levels of a broker's log are that broker's own, and so are the files of its certificates, which it tries
-        // before the change is made; all else the controller keeps.
+        // Send logger changes to the affected broker, which owns its log levels. Do the same for SSL changes, because
+        // the broker validates its certificate files first. The controller stores everything else.
         let isAboutFiles =
             resource.kind == .broker && entry.configs.contains { $0.name.contains("ssl.") }
         let isItsOwn =

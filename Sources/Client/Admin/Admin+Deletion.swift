@@ -3,8 +3,9 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// Moves the start of logs up to `before`, -1 for what is committed (KIP-107). Answers with the lowest start
-    /// among the replicas, in the order asked; a failure for each partition that refuses.
+    /// Advances each partition's log start offset to `before`, or to the high watermark if `before` is -1 (KIP-107).
+    /// Returns each partition's low watermark (the lowest log start offset among its replicas) or error, in input
+    /// order.
     public func deleteRecords(
         _ wanted: [(partition: TopicPartition, before: Offset)]
     ) async throws(ClientError)

@@ -2,9 +2,10 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// A wish for another finalized level of a feature (KIP-584).
+/// A request to change the finalized level of a feature (KIP-584).
 public struct FeatureUpdate: Hashable, Sendable {
-    /// What the asker accepts to lose. The raw values are the protocol's.
+    /// The upgrade type, which states whether the caller accepts a downgrade and metadata loss. Raw values are the
+    /// values in the wire protocol.
     public enum Kind: Int8, Sendable {
         case upgrade = 1
         case safeDowngrade = 2
@@ -23,8 +24,8 @@ public struct FeatureUpdate: Hashable, Sendable {
 }
 
 extension Admin {
-    /// Raises or lowers finalized levels, all or none. Answers for each update in order; nil where it was made,
-    /// or could be.
+    /// Raises or lowers finalized feature levels atomically. Returns one result per update, in input order. The failure
+    /// is nil if the update was applied or, with `validateOnly`, is valid.
     public func updateFeatures(
         _ updates: [FeatureUpdate], validateOnly: Bool = false
     ) async throws(ClientError) -> [(update: FeatureUpdate, failure: ClientError?)] {

@@ -3,7 +3,8 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// What a group has committed, in these partitions or in all; those without an offset are absent.
+    /// Returns a group's committed offsets for these partitions, or for all partitions if nil. Partitions without a
+    /// committed offset are omitted.
     public func listGroupOffsets(
         _ group: Identifier, of partitions: [TopicPartition]? = nil, requireStable: Bool = false
     ) async throws(ClientError) -> [TopicPartition: CommittedOffset] {
@@ -30,7 +31,7 @@ extension Admin {
         return CommittedOffset.byPartition(answer)
     }
 
-    /// Sets committed offsets of a group without members; a result for each partition.
+    /// Sets the committed offsets of an empty group. Returns a result for each partition.
     public func alterGroupOffsets(
         _ group: Identifier, _ offsets: [TopicPartition: CommittedOffset]
     ) async throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] {
@@ -54,7 +55,7 @@ extension Admin {
         }.sorted { $0.partition < $1.partition }
     }
 
-    /// Forgets committed offsets in partitions that no member reads; a result for each.
+    /// Deletes a group's committed offsets for partitions that no member consumes. Returns a result for each partition.
     public func deleteGroupOffsets(
         _ group: Identifier, of partitions: [TopicPartition]
     ) async throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] {
@@ -88,7 +89,7 @@ extension Admin {
         code == .none ? nil : .refused(code, message: nil)
     }
 
-    /// Throws what another attempt may cure: that the coordinator moved or loads.
+    /// Throws a retriable error if any code indicates that the coordinator has moved, is unavailable or is loading.
     private static func checkCoordinator(_ codes: [ErrorCode]) throws(ClientError) {
         let moved: [ErrorCode] = [
             .notCoordinator, .coordinatorNotAvailable, .coordinatorLoadInProgress,
@@ -98,7 +99,7 @@ extension Admin {
 }
 
 extension CommittedOffset {
-    /// What an answer names, without partitions that have no offset.
+    /// Returns the offsets in an OffsetFetch response, omitting partitions without a committed offset.
     static func byPartition(
         _ group: OffsetFetchResponse.OffsetFetchResponseGroup
     ) -> [TopicPartition: CommittedOffset] {
@@ -116,7 +117,7 @@ extension CommittedOffset {
 }
 
 extension OffsetFetchRequest {
-    /// The partitions as the request carries them, ascending.
+    /// Converts partitions to the request's topic list, in ascending order.
     static func topics(of partitions: [TopicPartition]) -> [OffsetFetchRequestTopics] {
         ConsumerProtocol.byTopic(partitions).map { topic, numbers in
             var entry = OffsetFetchRequestTopics()
@@ -128,7 +129,7 @@ extension OffsetFetchRequest {
 }
 
 extension OffsetCommitRequest {
-    /// The offsets as the request carries them, ascending.
+    /// Converts offsets to the request's topic list, in ascending order.
     static func topics(
         of offsets: [TopicPartition: CommittedOffset]
     ) -> [OffsetCommitRequestTopic] {

@@ -5,8 +5,8 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// Every group of every broker, ascending by id; only those in one of the states and of one of the types,
-    /// where any are given. Names as Kafka has them; their case does not matter.
+    /// Lists the groups on all unfenced brokers, sorted by ID. Non-empty `states` and `types` filter the result. They
+    /// take Kafka's names and are case-insensitive.
     public func listGroups(
         states: [String] = [], types: [String] = []
     ) async throws(ClientError) -> [GroupListing] {
@@ -43,16 +43,16 @@ extension Admin {
         }
     }
 
-    /// Brokers name types in small letters, Kafka's clients and tools with a capital.
+    /// Capitalizes a group type as Kafka's clients and tools do. Brokers return types in lower case.
     static func groupTypeName(_ told: String) -> String {
         GroupListing.types.first { $0.lowercased() == told.lowercased() } ?? told
     }
 
-    /// One group, from its coordinator: by KIP-848's description if it is such a group, else by the classic
-    /// one.
+    /// Describes a group. Tries ConsumerGroupDescribe (KIP-848) first and falls back to DescribeGroups for a classic
+    /// group.
     ///
-    /// - Parameter history: ask for its last rebalances too.
-    /// - Throws: `refused(groupIdNotFound)` if there is none.
+    /// - Parameter history: Whether to also request the group's recent rebalances.
+    /// - Throws: `refused(groupIdNotFound)` if the group does not exist.
     public func describeGroup(
         _ id: Identifier, history: Bool = false
     ) async throws(ClientError) -> GroupDescription {
@@ -66,7 +66,7 @@ extension Admin {
         }
     }
 
-    /// Nil if the group is of another kind, or the broker does not know the question.
+    /// Describes a KIP-848 group. Returns nil if the group has another type or the broker does not support the API.
     private func consumerGroup(
         _ id: Identifier, _ question: [RawTaggedField], at node: NodeDescription,
         within left: Duration
@@ -118,7 +118,7 @@ extension Admin {
             throw .refused(.unknownServerError, message: "the answer describes nothing")
         }
         try group.errorCode.check(group.errorMessage)
-        // Before version 6 a group that is not there is one that is dead.
+        // Before version 6, brokers report a nonexistent group as `Dead`.
         if group.groupState == "Dead", group.members.isEmpty {
             throw .refused(.groupIdNotFound, message: nil)
         }
@@ -134,12 +134,12 @@ extension Admin {
             coordinator: node, history: try GroupRebalance.all(in: group.unknownTaggedFields))
     }
 
-    /// What members of other protocols than consumers' are assigned is not ours to read.
+    /// Decodes a consumer assignment. Returns nil if that fails, as it may for other protocol types.
     private static func assignment(_ bytes: SharedBytes) -> [TopicPartition]? {
         do { return try ConsumerProtocol.partitions(bytes) } catch { return nil }
     }
 
-    /// Deletes groups without members; a result for each.
+    /// Deletes empty groups. Returns a result for each group.
     public func deleteGroups(
         _ ids: [Identifier]
     ) async -> [(id: Identifier, failure: ClientError?)] {
@@ -161,7 +161,7 @@ extension Admin {
         return results
     }
 
-    /// Removes members from a classic group; a result for each, in the order given.
+    /// Removes members from a classic group. Returns a result for each member, in input order.
     public func removeMembers(
         _ members: [GroupMemberName], from id: Identifier, reason: String
     ) async throws(ClientError) -> [(member: GroupMemberName, failure: ClientError?)] {
@@ -191,7 +191,7 @@ extension Admin {
 }
 
 extension GroupRebalance {
-    /// What a described group tells in our own tagged field.
+    /// Decodes the rebalance history from Martlet's tagged field in a described group.
     fileprivate static func all(
         in fields: [RawTaggedField]
     ) throws(ClientError) -> [GroupRebalance] {
@@ -209,16 +209,16 @@ extension GroupRebalance {
     }
 }
 
-// MARK: - The coordinator
+// MARK: - Coordinator lookup
 
 extension Admin {
-    /// Whom a coordinator coordinates, as numbered on the wire.
+    /// The coordinator key type. Raw values are the values in the wire protocol.
     enum CoordinatedKind: Int8 {
         case group = 0
         case transaction = 1
     }
 
-    /// Asks the coordinator of a group, or of a transactional id, wherever it is by now.
+    /// Runs `body` against the coordinator of a group or transactional ID. Each retry looks up the coordinator again.
     func atCoordinator<R: Sendable>(
         of key: Identifier, kind: CoordinatedKind = .group, _ operation: String,
         _ body: (_ node: NodeDescription, _ left: Duration) async throws(ClientError) -> R

@@ -5,10 +5,11 @@ internal import WireMessages
 extension Admin {
     private static var leaderRoundsMax: Int { 4 }
 
-    /// Asks the leaders of partitions, each for its own; `ask` answers for those that it is given. A partition
-    /// without a leader fails.
+    /// Groups the partitions by leader and calls `ask` once per leader. `ask` returns the results for the partitions
+    /// passed to it. A partition without a leader fails.
     ///
-    /// There are a few rounds, for leaders may be changing right now. What is still refused then is reported.
+    /// Retriable errors are retried for up to `leaderRoundsMax` rounds, because leadership may be changing. Errors that
+    /// remain after that are returned.
     func atLeaders<Value: Sendable>(
         of wanted: [TopicPartition],
         _ ask: (BrokerID, Set<TopicPartition>) async -> [TopicPartition: Result<Value, ClientError>]

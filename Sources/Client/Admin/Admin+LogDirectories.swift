@@ -2,30 +2,31 @@ public import Model
 internal import Wire
 internal import WireMessages
 
-/// One replica as it lies in a log directory.
+/// A replica in a log directory.
 public struct DirectoryReplica: Hashable, Sendable {
     public let partition: TopicPartition
     public let size: Int64
-    /// Of a replica, how far its end is behind the high watermark; of one that moves here, how far behind the replica.
+    /// The number of offsets by which the log end trails the high watermark or, for a future replica, the current
+    /// replica.
     public let offsetLag: Int64
-    /// On its way into this directory.
+    /// True for a future replica, which is being moved into this directory.
     public let isFuture: Bool
 }
 
 /// A log directory of a broker.
 public struct LogDirectoryDescription: Hashable, Sendable {
     public let path: String
-    /// `.none` of a directory that works.
+    /// The directory's error, or `.none` if the directory is healthy.
     public let error: ErrorCode
-    /// Bytes of its file system, nil if the broker does not tell.
+    /// The size of the directory's file system in bytes, or nil if the broker does not report it.
     public let totalBytes: Int64?
     public let usableBytes: Int64?
-    /// By topic and number; one that moves within the broker stands in both directories.
+    /// The replicas, by topic and partition. A replica that is moving between directories appears in both.
     public let replicas: [DirectoryReplica]
 }
 
 extension Admin {
-    /// The log directories of one broker, in its order.
+    /// Describes a broker's log directories, in the order in which the broker returns them.
     public func describeLogDirectories(
         of broker: BrokerID, topics: [(name: Identifier, partitions: [Int32])]? = nil
     ) async throws(ClientError) -> [LogDirectoryDescription] {

@@ -3,8 +3,8 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// Looks positions up at the partitions' leaders, in the order asked for; a failure for each partition
-    /// that has no leader or refuses.
+    /// Looks up offsets at the partition leaders. Returns one result per partition, in input order. A partition fails
+    /// if it has no leader or its leader returns an error.
     public func listOffsets(
         _ wanted: [(partition: TopicPartition, spec: OffsetSpec)],
         isolation: IsolationLevel = .readUncommitted

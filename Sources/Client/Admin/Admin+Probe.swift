@@ -2,18 +2,18 @@ public import Model
 internal import Wire
 internal import WireMessages
 
-/// Who answers under an address.
+/// The identity of the server at a probed address.
 public struct ProbeAnswer: Hashable, Sendable {
     public let clusterID: String
-    /// Whether it is the broker that was expected.
+    /// True if the server is the expected broker.
     public let isExpected: Bool
 }
 
 extension Admin {
-    /// Asks the server at this client's one bootstrap address who it is. To be asked first: a client that has
-    /// learned of others may ask those.
+    /// Identifies the server at this client's single bootstrap address. Call this method before any other, because a
+    /// client that has discovered other nodes may send the requests to them.
     ///
-    /// A broker tells its own configuration only, which is how it is recognised.
+    /// The probe requests the configuration of `broker`, which only that broker returns.
     public func probe(
         for broker: BrokerID, within limit: Duration
     ) async throws(ClientError) -> ProbeAnswer {

@@ -1,7 +1,8 @@
 public import Model
 internal import WireMessages
 
-/// Whose traffic is bounded: pairs of type and name, nil for the default of the type (KIP-546).
+/// One component of a client quota entity: an entity type and a name (KIP-546). A nil name is the type's default
+/// entity.
 public struct QuotaEntityPart: Hashable, Sendable {
     public enum Kind: String, Hashable, Sendable {
         case user
@@ -18,15 +19,16 @@ public struct QuotaEntityPart: Hashable, Sendable {
     }
 }
 
-/// Which entities are meant.
+/// A filter on the name of a quota entity.
 public enum QuotaMatch: Hashable, Sendable {
-    /// That of this name; nil for the default.
+    /// Matches this name, or the default entity if nil.
     case exactly(Identifier?)
     case any
 }
 
 extension Admin {
-    /// The limits of all entities that have every kind named, with a name that matches; with `isStrict` no other kinds.
+    /// Returns the quotas of all entities that match every filter component. If `isStrict` is true, entities with
+    /// additional components are excluded.
     public func describeQuotas(
         _ filter: [(kind: QuotaEntityPart.Kind, match: QuotaMatch)], isStrict: Bool
     ) async throws(ClientError) -> [(entity: [QuotaEntityPart], limits: [(String, Double)])] {
@@ -62,7 +64,7 @@ extension Admin {
         }
     }
 
-    /// Changes limits of one entity, all or none; nil removes one.
+    /// Changes the quotas of one entity atomically. A nil value removes the quota.
     public func alterQuotas(
         of entity: [QuotaEntityPart], _ limits: [(String, Double?)]
     ) async throws(ClientError) {

@@ -2,20 +2,21 @@ public import Model
 internal import Wire
 internal import WireMessages
 
-/// A partition whose replicas are moved (KIP-455).
+/// A partition reassignment in progress (KIP-455).
 public struct OngoingReassignment: Hashable, Sendable {
     public let partition: TopicPartition
-    /// Old and new ones.
+    /// The union of the original and the target replicas.
     public let replicas: [BrokerID]
     public let adding: [BrokerID]
     public let removing: [BrokerID]
 
-    /// The replicas once it is done.
+    /// The replicas after the reassignment completes.
     public var target: [BrokerID] { replicas.filter { !removing.contains($0) } }
 }
 
 extension Admin {
-    /// Begins or, with nil, ends reassignments, each for itself. Answers in the order asked; nil where it was done.
+    /// Starts reassignments, or cancels those whose `replicas` is nil. Partitions succeed or fail independently.
+    /// Returns the results in input order, with a nil failure on success.
     public func alterReassignments(
         _ wishes: [(partition: TopicPartition, replicas: [BrokerID]?)],
         mayChangeFactor: Bool = true
@@ -53,7 +54,7 @@ extension Admin {
         }
     }
 
-    /// The reassignments under way, by topic and number.
+    /// Lists the reassignments in progress, sorted by topic and partition.
     public func listReassignments(
         within limit: Duration? = nil
     ) async throws(ClientError) -> [OngoingReassignment] {
@@ -76,8 +77,8 @@ extension Admin {
         }
     }
 
-    /// Moves replicas of one broker into others of its log directories. Answers in the order asked; nil where the
-    /// move has begun, or was needless.
+    /// Moves replicas between the log directories of one broker. Returns the results in input order. The failure is nil
+    /// if the move has started or was unnecessary.
     public func moveReplicas(
         on broker: BrokerID, _ moves: [(partition: TopicPartition, path: String)]
     ) async throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] {
@@ -113,7 +114,7 @@ extension Admin {
         }
     }
 
-    /// Drops the registration of a broker that is gone for good.
+    /// Removes the registration of a permanently decommissioned broker.
     public func unregisterBroker(_ broker: BrokerID) async throws(ClientError) {
         try await retrying("unregistering broker \(broker.rawValue)") {
             left throws(ClientError) -> Void in

@@ -5,8 +5,8 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// When the first record at or after each place was written, by reading it from the partition's leader.
-    /// Places where nothing can be read are absent.
+    /// Returns the timestamp of the first record at or after each offset, by fetching it from the partition leader.
+    /// Partitions with no readable record are omitted.
     public func recordTimes(
         _ places: [(TopicPartition, Offset)]
     ) async -> [TopicPartition: Timestamp] {
@@ -14,12 +14,12 @@ extension Admin {
         var consumer = ConsumerConfiguration()
         consumer.createsTopics = false
         consumer.offsetReset = .earliest
-        // One small answer of each partition is enough; a batch larger than that still comes whole.
+        // One batch per partition is enough. Brokers return a whole batch even if it exceeds this limit.
         consumer.partitionMaxBytes = 1
         let reader = Consumer(configuration, consumer: consumer, runtime: runtime)
         await reader.assign(places.map { (partition: $0.0, start: .offset($0.1)) })
         var found: [TopicPartition: Timestamp] = [:]
-        // Nothing comes of places at the end of a log, or of partitions without a leader.
+        // Stop at the first empty poll, because offsets at the log end and leaderless partitions return nothing.
         while found.count < places.count {
             let records: [ConsumerRecord]
             do { records = try await reader.poll(timeout: .seconds(2)) } catch { break }

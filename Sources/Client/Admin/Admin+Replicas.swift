@@ -4,20 +4,20 @@ public import Records
 internal import Wire
 internal import WireMessages
 
-/// What one replica answered when it was read.
+/// The result of fetching from one replica.
 public struct ReplicaSlice: Sendable {
-    /// Whole batches, checked against their checksums.
+    /// The complete batches, with verified checksums.
     public let batches: [RecordBatchView]
-    /// Up to where the replica knows its records to be committed.
+    /// The high watermark as this replica knows it.
     public let highWatermark: Offset
 }
 
-/// Replicas are read one by one, leader or not, as debugging tools do it.
+/// Direct reads from individual replicas, including followers, for debugging tools.
 extension Admin {
-    /// Asks any replica, not only the leader.
+    /// The debugging replica ID, which lets a client query followers as well as the leader.
     private static var debuggingReplicaID: Int32 { -2 }
 
-    /// Where a replica's log begins and up to where it is committed, as this replica knows it.
+    /// Returns the range from the log start offset to the high watermark, as this replica knows them.
     public func bounds(
         of partition: TopicPartition, at broker: BrokerID, within limit: Duration
     ) async throws(ClientError) -> Range<Offset> {
@@ -47,9 +47,9 @@ extension Admin {
         return Offset(found.offset)
     }
 
-    /// Reads committed batches of one replica from `offset` on.
+    /// Fetches committed batches from one replica, starting at `offset`.
     ///
-    /// - Throws: `damagedBatch` for bytes that are no batch, or do not fit their checksum.
+    /// - Throws: `damagedBatch` if a batch is malformed or fails its checksum.
     public func read(
         _ partition: TopicPartition, at broker: BrokerID, from offset: Offset, atMost bytes: Int,
         within limit: Duration
@@ -67,7 +67,7 @@ extension Admin {
         request.maxBytes = Int32(clamping: bytes)
         request.topics = [topic]
         request.sessionEpoch = -1
-        // The last version that names topics.
+        // Version 12 is the last one that identifies topics by name.
         let answer = try await ask(
             request, of: .node(broker), versions: 4...12, within: limit
         ).message

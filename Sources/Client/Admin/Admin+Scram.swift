@@ -3,22 +3,22 @@ internal import Cryptography
 public import Model
 internal import WireMessages
 
-/// A SCRAM credential of a user, as far as servers tell.
+/// The non-secret properties of a user's SCRAM credential.
 public struct ScramCredentialInfo: Hashable, Sendable {
-    /// By number: a newer server may know more of them.
+    /// The mechanism's wire value. It is a raw number because a newer server may support more mechanisms.
     public let mechanism: Int8
     public let iterations: Int32
 }
 
-/// A change of one credential of a user.
+/// A change to one of a user's SCRAM credentials.
 public enum ScramCredentialChange: Sendable {
     case delete(ScramMechanism)
-    /// With a salt of one's own, which nobody else has.
+    /// Creates or replaces a credential. The caller must supply a unique salt.
     case set(ScramMechanism, password: String, salt: SharedBytes, iterations: Int32)
 }
 
 extension Admin {
-    /// The credentials of users, by name. Nil for all who have some; a named one without any is left out.
+    /// Describes the credentials of these users, or of all users if nil. Users without credentials are omitted.
     public func describeScramCredentials(
         of users: [Identifier]?
     ) async throws(ClientError) -> [(user: Identifier, credentials: [ScramCredentialInfo])] {
@@ -43,7 +43,7 @@ extension Admin {
         }
     }
 
-    /// Changes credentials of one user, all or none. Passwords are salted here, and never sent.
+    /// Changes one user's credentials atomically. The client sends only the salted password, never the password itself.
     public func alterScramCredentials(
         of user: Identifier, _ changes: [ScramCredentialChange]
     ) async throws(ClientError) {

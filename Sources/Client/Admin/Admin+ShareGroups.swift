@@ -2,13 +2,14 @@ public import Model
 internal import Wire
 internal import WireMessages
 
-/// Where a share group stands in one partition.
+/// A share group's progress in one partition.
 public struct ShareOffset: Hashable, Sendable {
-    /// The first offset that is not done with; nil while nobody has read the partition.
+    /// The share-partition start offset, the first offset whose delivery is not complete. Nil until a member has read
+    /// the partition.
     public let start: Offset?
-    /// `.none` if it is not known.
+    /// The leader epoch, or `.none` if unknown.
     public let leaderEpoch: LeaderEpoch
-    /// Records that are not done with; nil if that is not known (KIP-1226).
+    /// The number of records whose delivery is not complete, or nil if unknown (KIP-1226).
     public let lag: Int64?
 
     public init(start: Offset?, leaderEpoch: LeaderEpoch, lag: Int64?) {
@@ -19,9 +20,9 @@ public struct ShareOffset: Hashable, Sendable {
 }
 
 extension Admin {
-    /// One share group, from its coordinator.
+    /// Describes a share group.
     ///
-    /// - Throws: `refused(groupIdNotFound)` if there is none.
+    /// - Throws: `refused(groupIdNotFound)` if the group does not exist.
     public func describeShareGroup(_ id: Identifier) async throws(ClientError) -> GroupDescription {
         var request = ShareGroupDescribeRequest()
         request.groupIDs = [id]
@@ -49,7 +50,7 @@ extension Admin {
         }
     }
 
-    /// Where a share group stands in all partitions that it has read, or is to read.
+    /// Returns a share group's offsets for all partitions that it has read or is due to read.
     public func listShareGroupOffsets(
         _ id: Identifier
     ) async throws(ClientError) -> [TopicPartition: ShareOffset] {
@@ -80,7 +81,7 @@ extension Admin {
         }
     }
 
-    /// Sets where a share group without members goes on; a result for each partition, ascending.
+    /// Sets the start offsets of an empty share group. Returns a result for each partition, in ascending order.
     public func alterShareGroupOffsets(
         _ id: Identifier, _ offsets: [TopicPartition: Offset]
     ) async throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] {
@@ -116,7 +117,7 @@ extension Admin {
         }.sorted { $0.partition < $1.partition }
     }
 
-    /// Forgets where a share group without members stands in topics; a result for each, ascending.
+    /// Deletes an empty share group's offsets for these topics. Returns a result for each topic, sorted by name.
     public func deleteShareGroupOffsets(
         _ id: Identifier, of topics: [Identifier]
     ) async throws(ClientError) -> [(topic: Identifier, failure: ClientError?)] {
@@ -138,7 +139,8 @@ extension Admin {
             .sorted { $0.topic < $1.topic }
     }
 
-    /// Asks the coordinator of a share group, wherever it is by now.
+    /// Runs `body` against the group coordinator of a share group. An unsupported version is reported as share groups
+    /// being disabled.
     private func atShareCoordinator<R: Sendable>(
         of id: Identifier, _ operation: String,
         _ body: (_ node: NodeDescription, _ left: Duration) async throws(ClientError) -> R

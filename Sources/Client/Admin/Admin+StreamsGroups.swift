@@ -3,9 +3,9 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// One group of an application of Kafka Streams, from its coordinator.
+    /// Describes a streams group.
     ///
-    /// - Throws: `refused(groupIdNotFound)` if there is none.
+    /// - Throws: `refused(groupIdNotFound)` if the group does not exist.
     public func describeStreamsGroup(
         _ id: Identifier
     ) async throws(ClientError) -> StreamsGroupDescription {

@@ -2,29 +2,30 @@ public import Bytes
 public import Model
 internal import WireMessages
 
-/// A delegation token: a service that has it acts for the owner, without his password (KIP-48). Who is named, is as
-/// `User:ann`.
+/// A delegation token, which lets a service act as the token's owner without the owner's password (KIP-48). Principals
+/// have the form `User:ann`.
 public struct DelegationToken: Hashable, Sendable {
-    /// The user's name to log in with by SCRAM, with `tokenauth=true`.
+    /// The token ID. It is the user name for SCRAM authentication with `tokenauth=true`.
     public let id: Identifier
-    /// In base64, the password.
+    /// The token's HMAC. Its base64 encoding is the SCRAM password.
     public let hmac: SharedBytes
     public let owner: Identifier
-    /// Who has asked for it; empty if the server is too old to say.
+    /// The principal that requested the token, or empty if the server is too old to report it.
     public let requester: Identifier
-    /// Who may renew it beside its owner.
+    /// The principals, besides the owner, that may renew the token.
     public let renewers: [Identifier]
     public let issued: Timestamp
-    /// When it ends unless it is renewed.
+    /// The time at which the token expires unless it is renewed.
     public let expiry: Timestamp
-    /// When it ends in any case.
+    /// The time beyond which the token cannot be renewed.
     public let end: Timestamp
 }
 
-/// Delegation tokens (KIP-48, KIP-373). Brokers answer only those who have logged in, and not by a token.
+/// Delegation token operations (KIP-48, KIP-373). Brokers accept them only from clients that authenticated by a means
+/// other than a token.
 extension Admin {
-    /// Issues a token for `owner`, nil for oneself. It is not tried again after a broken connection, or there might
-    /// be two.
+    /// Creates a token for `owner`, or for the caller if nil. Error responses are not retried, because a retry could
+    /// create a second token. `ask` does resend the request after a broken connection.
     public func createDelegationToken(
         for owner: Identifier? = nil, renewers: [Identifier] = [], lifetime: Duration? = nil
     ) async throws(ClientError) -> DelegationToken {
@@ -36,7 +37,7 @@ extension Admin {
             .init(principalType: $0.type, principalName: $0.name)
         }
         request.maxLifetimeMs = lifetime?.inMilliseconds ?? -1
-        // Older servers issue tokens for oneself only, and do not know the question.
+        // Before version 3, a caller can create tokens only for itself.
         let versions: ClosedRange<Int16> = owner == nil ? 1...3 : 3...3
         let answer = try await ask(request, versions: versions).message
         try answer.errorCode.check()
@@ -49,7 +50,7 @@ extension Admin {
             expiry: Timestamp(answer.expiryTimestampMs), end: Timestamp(answer.maxTimestampMs))
     }
 
-    /// Has a token live on for a while, nil for as long as the server lets it. Answers with its new end.
+    /// Renews a token for `period`, or for the longest period the server allows if nil. Returns the new expiry time.
     public func renewDelegationToken(
         _ hmac: SharedBytes, for period: Duration? = nil
     ) async throws(ClientError) -> Timestamp {
@@ -62,7 +63,7 @@ extension Admin {
         }
     }
 
-    /// Has a token end after a while, nil for at once. Answers with its end.
+    /// Expires a token after `period`, or immediately if nil. Returns the expiry time.
     public func expireDelegationToken(
         _ hmac: SharedBytes, after period: Duration? = nil
     ) async throws(ClientError) -> Timestamp {
@@ -75,7 +76,8 @@ extension Admin {
         }
     }
 
-    /// The tokens that the client may see: all, or those of some owners and renewers.
+    /// Returns the tokens that the client may describe. If `owners` is given, returns only the tokens that those
+    /// principals own or may renew.
     public func describeDelegationTokens(
         of owners: [Identifier]? = nil
     ) async throws(ClientError) -> [DelegationToken] {
@@ -100,7 +102,7 @@ extension Admin {
         }
     }
 
-    /// `User:ann` in its parts.
+    /// Splits a principal such as `User:ann` into its type and name.
     private static func parts(_ principal: Identifier) -> (type: Identifier, name: Identifier) {
         (principal.principalType, principal.principalName)
     }

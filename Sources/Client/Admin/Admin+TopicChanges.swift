@@ -3,8 +3,8 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// Makes topics. Throws the first failure; several topics in one question are made or refused each for
-    /// itself. One that is there after an attempt that may have made it, and is as was asked, is no failure.
+    /// Creates topics and throws the first error. Topics succeed or fail independently. If a retry returns
+    /// TOPIC_ALREADY_EXISTS and the topic matches the request, the topic counts as created by the earlier attempt.
     public func createTopics(
         _ topics: [NewTopic], validateOnly: Bool = false
     ) async throws(ClientError) {
@@ -30,7 +30,7 @@ extension Admin {
             }
             return entry
         }
-        // Defaults for both numbers came with version 4.
+        // Version 4 is the first that allows a default partition count and replication factor.
         let usesDefaults = topics.contains {
             $0.assignment.isEmpty && ($0.partitionCount == nil || $0.replicationFactor == nil)
         }
@@ -57,8 +57,8 @@ extension Admin {
         }
     }
 
-    /// Whether there is a topic with the partitions and replicas that `wanted` names. Throws a retriable error
-    /// while the broker that is asked does not know it yet.
+    /// Returns true if the topic exists with the partitions and replicas in `wanted`. Throws a retriable error if the
+    /// queried broker does not know the topic yet.
     private func isThere(_ wanted: NewTopic) async throws(ClientError) -> Bool {
         let replicas: [[BrokerID]]
         switch try await describeTopics([wanted.name]).first?.result {
@@ -71,15 +71,15 @@ extension Admin {
             && wanted.replicationFactor.map { $0 < 0 || Int($0) == replicas.first?.count } ?? true
     }
 
-    /// Removes topics. Throws the first failure.
+    /// Deletes topics and throws the first error.
     public func deleteTopics(_ names: [Identifier]) async throws(ClientError) {
         var request = DeleteTopicsRequest()
-        // Names were a list of their own up to version 5; which one is sent depends on the version.
+        // Versions up to 5 carry a plain list of topic names.
         request.topicNames = names
         try await delete(request, versions: 1...5, "deleting topics")
     }
 
-    /// Removes a topic by its id, so that no other of the same name is hit (KIP-516).
+    /// Deletes a topic by ID, so that another topic with the same name is not affected (KIP-516).
     public func deleteTopic(id: TopicID) async throws(ClientError) {
         var topic = DeleteTopicsRequest.DeleteTopicState()
         topic.topicID = id.uuid
@@ -88,8 +88,8 @@ extension Admin {
         try await delete(request, versions: 6...6, "deleting topic \(id)")
     }
 
-    /// A topic that is not there is refused at once, as no pause would bring it; after an attempt without an answer it
-    /// is what that attempt has done.
+    /// Sends a DeleteTopics request. An unknown topic fails the first attempt without a retry. On a retry, an unknown
+    /// topic counts as deleted by the earlier attempt.
     private func delete(
         _ request: DeleteTopicsRequest, versions: ClosedRange<Int16>, _ operation: String
     ) async throws(ClientError) {
@@ -115,7 +115,7 @@ extension Admin {
         if let missing { throw missing }
     }
 
-    /// Raises a topic's number of partitions to `count`; `assignment` places the new ones.
+    /// Increases a topic's partition count to `count`. `assignment` lists the replicas of each new partition.
     public func createPartitions(
         of topic: Identifier, count: Int32, assignment: [[BrokerID]]? = nil
     ) async throws(ClientError) {
@@ -136,8 +136,8 @@ extension Admin {
         }
     }
 
-    /// Elects leaders; nil means of all partitions. Answers for each partition that was looked at; nil where
-    /// the election succeeded.
+    /// Triggers leader elections for these partitions, or for all partitions if nil. Returns a result for each
+    /// partition that the controller considered, with a nil failure on success.
     public func electLeaders(
         _ type: ElectionType, of partitions: [TopicPartition]?
     ) async throws(ClientError) -> [(partition: TopicPartition, failure: ClientError?)] {
@@ -182,7 +182,8 @@ extension Admin {
         return topics
     }
 
-    /// What the server is told of the time left: no longer than an answer may take.
+    /// Returns the timeout in milliseconds to put in a request: the remaining time, capped at the default request
+    /// timeout of 30 seconds.
     static func serverTimeout(_ left: Duration) -> Int32 {
         Int32(clamping: min(left, .seconds(30)).inMilliseconds)
     }

@@ -3,7 +3,7 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// All topics, ascending by name, without their partitions' details.
+    /// Lists all topics, sorted by name. The partition descriptions do not include eligible leader replicas.
     public func listTopics() async throws(ClientError) -> [TopicDescription] {
         try await retrying("listing topics") {
             left throws(ClientError) -> [TopicDescription] in
@@ -20,7 +20,7 @@ extension Admin {
         }
     }
 
-    /// Topics by name, in the order asked for; a failure for each that cannot be described.
+    /// Describes topics by name. Returns a description or an error for each topic, in input order.
     public func describeTopics(
         _ names: [Identifier], partitionsPerAnswer: Int32 = 2_000
     ) async throws(ClientError) -> [(
@@ -35,7 +35,8 @@ extension Admin {
         }
     }
 
-    /// Page by page, with eligible leaders (KIP-966).
+    /// Describes topics with the paginated DescribeTopicPartitions API, which includes eligible leader replicas
+    /// (KIP-966).
     private func describePaged(
         _ names: [Identifier], partitionsPerAnswer: Int32
     ) async throws(ClientError) -> [(
@@ -43,7 +44,7 @@ extension Admin {
     )] {
         var found: [Identifier: Result<TopicDescription, ClientError>] = [:]
         var cursor: DescribeTopicPartitionsRequest.Cursor?
-        // The cursor goes by name, so the question must be in that order.
+        // The cursor advances by topic name, so the request must be sorted by name.
         let sorted = Set(names).sorted()
         repeat {
             var request = DescribeTopicPartitionsRequest()
@@ -120,11 +121,11 @@ extension Admin {
         }
     }
 
-    /// How long a topic that is made on demand may take: Kafka's brokers make it behind their answer.
+    /// The retry limit for an auto-created topic. Kafka's brokers create the topic asynchronously after responding.
     private static let demandLimit = (attempts: 60, pause: Duration.milliseconds(50))
 
-    /// Asks for a topic as a consumer does: brokers that make topics on demand make it if it is not there.
-    /// Answers with its partitions.
+    /// Requests a topic's metadata as a consumer does, which creates a missing topic if the brokers allow automatic
+    /// creation. Returns the topic's partitions.
     public func demandTopic(_ name: Identifier) async throws(ClientError) -> [TopicPartition] {
         var code = ErrorCode.unknownTopicOrPartition
         for _ in 0..<Self.demandLimit.attempts {
@@ -143,7 +144,7 @@ extension Admin {
         throw .refused(code, message: nil)
     }
 
-    /// The layout of topics as metadata tells it.
+    /// Sends a Metadata request for these topics, with retries.
     func metadata(
         of names: [Identifier], makesMissing: Bool = false
     ) async throws(ClientError) -> MetadataResponse {

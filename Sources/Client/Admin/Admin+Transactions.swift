@@ -3,9 +3,8 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// The transactional ids of every coordinator, ascending (KIP-664); only those whose producer is one of
-    /// `producers`, where any are given, whose transaction has run for longer than `duration` (KIP-994), and that
-    /// `pattern` matches, in RE2's language (KIP-1152).
+    /// Lists the transactional IDs of all coordinators in ascending order (KIP-664). Optional filters select by
+    /// producer ID, by transactions that have run longer than `duration` (KIP-994), and by an RE2 `pattern` (KIP-1152).
     public func listTransactions(
         producers: [ProducerID] = [], longerThan duration: Duration? = nil,
         matching pattern: String? = nil
@@ -34,9 +33,9 @@ extension Admin {
         return found.sorted { $0.id < $1.id }
     }
 
-    /// One transactional id, from its coordinator.
+    /// Describes the state of a transactional ID.
     ///
-    /// - Throws: `refused(transactionalIdNotFound)` if there is none.
+    /// - Throws: `refused(transactionalIdNotFound)` if the ID does not exist.
     public func describeTransaction(
         _ id: Identifier
     ) async throws(ClientError) -> TransactionDescription {
@@ -61,16 +60,17 @@ extension Admin {
         }
     }
 
-    /// Ends the transaction of an id by fencing its producer, who may write no more.
+    /// Terminates the transaction of a transactional ID by fencing its producer.
     ///
-    /// - Throws: `refused(transactionalIdNotFound)` if there is none.
+    /// - Throws: `refused(transactionalIdNotFound)` if the ID does not exist.
     public func forceTerminateTransaction(of id: Identifier) async throws(ClientError) {
-        // Who begins with an id that is not there makes it.
+        // Describe the ID first, because InitProducerId would create it if it did not exist.
         let timeout = try await describeTransaction(id).timeout
         _ = try await beginProducer(of: id, timeout: timeout)
     }
 
-    /// Who writes under a transactional id from now on. Whoever did before is fenced, and what he left is aborted.
+    /// Sends InitProducerId for a transactional ID and returns the new producer ID and epoch. The coordinator fences
+    /// the previous producer and aborts its open transaction.
     public func beginProducer(
         of id: Identifier, timeout: Duration
     ) async throws(ClientError) -> (id: ProducerID, epoch: Int16) {
@@ -86,7 +86,7 @@ extension Admin {
         }
     }
 
-    /// Commits the transaction of a producer, and tells as who it goes on (KIP-890).
+    /// Commits a producer's transaction and returns the producer ID and epoch for its next transaction (KIP-890).
     public func commitTransaction(
         of id: Identifier, by producer: (id: ProducerID, epoch: Int16)
     ) async throws(ClientError) -> (id: ProducerID, epoch: Int16) {
@@ -106,7 +106,7 @@ extension Admin {
         }
     }
 
-    /// What a partition remembers of its producers, ascending by id: its leader, or `replica`.
+    /// Returns a partition's producer states in order of producer ID. Queries `replica`, or the leader if nil.
     public func describeProducers(
         of partition: TopicPartition, at replica: BrokerID? = nil
     ) async throws(ClientError) -> [ProducerDescription] {
@@ -150,7 +150,7 @@ extension Admin {
         }
     }
 
-    /// Writes an abort marker in one partition, past the coordinator: for a transaction that nobody else will end.
+    /// Aborts a hanging transaction by writing an abort marker directly to one partition, bypassing the coordinator.
     public func abortTransaction(
         in partition: TopicPartition, producer: ProducerID, epoch: Int16, coordinatorEpoch: Int32
     ) async throws(ClientError) {

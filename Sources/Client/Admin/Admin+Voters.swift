@@ -3,10 +3,11 @@ internal import Wire
 internal import WireMessages
 
 extension Admin {
-    /// Adds a controller, which runs and has caught up, to the voters of the quorum (KIP-853). Returns when the
-    /// new majority has the change.
+    /// Adds a running, caught-up controller to the quorum's voters (KIP-853). Returns once a majority of the new voter
+    /// set has the change.
     ///
-    /// - Parameter endpoints: at least that of the listener on which the controllers talk to each other.
+    /// - Parameter endpoints: The controller's endpoints. They must include the listener that controllers use to
+    ///   communicate with each other.
     public func addVoter(
         _ id: BrokerID, directory: DirectoryID, endpoints: [Endpoint]
     ) async throws(ClientError) {
@@ -27,7 +28,7 @@ extension Admin {
         }
     }
 
-    /// Removes a controller from the voters of the quorum (KIP-853), whether it runs or not.
+    /// Removes a controller from the quorum's voters (KIP-853). The controller does not have to be running.
     public func removeVoter(
         _ id: BrokerID, directory: DirectoryID
     ) async throws(ClientError) {
@@ -40,9 +41,9 @@ extension Admin {
         }
     }
 
-    /// Brokers forward it, controllers do not. Only that another is to be asked is worth another attempt: a change
-    /// that was not committed in time may yet be, so that asking again would tell of a voter that is already there, or
-    /// no longer.
+    /// Sends a voter change to the active controller, or to any broker, which forwards it. Only NOT_LEADER_OR_FOLLOWER
+    /// and NOT_CONTROLLER responses are retried. A change that timed out may still commit, so a retry could report a
+    /// duplicate or missing voter.
     private func changeVoters<Request: RequestMessage>(
         _ operation: String, _ request: Request,
         _ outcome: @Sendable (Request.Response) -> (error: ErrorCode, message: String?)

@@ -4,11 +4,10 @@ internal import Ports
 public import Wire
 internal import WireMessages
 
-/// Asks about the cluster and changes it.
+/// A client that inspects and manages a cluster. It corresponds to Kafka's `Admin`.
 ///
-/// Each operation is tried again while its failure says nothing about the operation itself (a broken
-/// connection, a controller that has just moved), until `operationTimeout` has passed. Operations on several
-/// topics or resources answer for each of them.
+/// Operations retry transient failures, such as a broken connection or a controller change, until `operationTimeout`
+/// expires. Operations on several topics or resources return a result for each.
 public final class Admin: Sendable {
     private let driver: LoopBound<ClientDriver>
     let runtime: ClientRuntime
@@ -21,12 +20,12 @@ public final class Admin: Sendable {
             ClientDriver(configuration, runtime: runtime), on: runtime.loop)
     }
 
-    /// Waits until a server answers. Throws one sentence that names the servers if none does in time.
+    /// Waits until any server responds. If none responds within `limit`, throws an error that lists the servers.
     public func reach(within limit: Duration) async throws(ClientError) {
         _ = try await ask(ApiVersionsQuestion.request, within: limit)
     }
 
-    /// Closes all connections; what is under way fails.
+    /// Closes all connections and fails the pending operations.
     public func close() async {
         await withCheckedContinuation { continuation in
             driver.post { driver in
@@ -38,18 +37,18 @@ public final class Admin: Sendable {
 }
 
 extension Admin {
-    /// An answer and who gave it.
+    /// A decoded response and the node that sent it.
     public struct Answer<Message: Sendable>: Sendable {
         public let message: Message
-        /// `.none` if it is not known.
+        /// The node that responded, or `.none` if its ID is unknown.
         public let node: BrokerID
         public let version: Int16
-        /// The request was sent before without an answer, and may have been served then.
+        /// True if an earlier attempt received no response. The server may have processed that attempt.
         public let isRepeated: Bool
     }
 
-    /// Asks one question and reads the answer. Broken connections are tried again within `limit`; what the
-    /// answer says is the caller's to judge.
+    /// Sends a request and decodes its response. Connection failures are retried within `limit`. The caller must check
+    /// the response's error codes.
     public func ask<Request: RequestMessage>(
         _ request: Request, of destination: Destination = .any,
         versions: ClosedRange<Int16> = Request.validVersions, within limit: Duration? = nil
@@ -74,8 +73,8 @@ extension Admin {
         }
     }
 
-    /// Runs `attempt` until it succeeds, fails for good or the operation's time is over. An attempt throws a
-    /// retriable error to be run again.
+    /// Runs `attempt` until it succeeds, throws a non-retriable error or times out. Retriable errors are retried with
+    /// backoff.
     func retrying<R: Sendable>(
         _ operation: String, within limit: Duration? = nil,
         _ attempt: (_ left: Duration) async throws(ClientError) -> R
@@ -113,14 +112,14 @@ extension Admin {
         }
     }
 
-    /// The wall clock of the client's loop.
+    /// Returns the wall-clock time of the client's event loop.
     public func wallTime() async -> Timestamp {
         await withCheckedContinuation { continuation in
             driver.post { continuation.resume(returning: $0.runtime.loop.wallTime) }
         }
     }
 
-    /// Waits on the client's loop: in the simulator, in its time.
+    /// Sleeps on the client's event loop, which uses virtual time in the simulator.
     public func sleep(for length: Duration) async {
         await withCheckedContinuation { continuation in
             driver.post { driver in
@@ -132,7 +131,7 @@ extension Admin {
 }
 
 extension ErrorCode {
-    /// Throws unless this is `none`.
+    /// Throws `refused` unless the code is `none`.
     func check(_ message: String? = nil) throws(ClientError) {
         guard self == .none else { throw .refused(self, message: message) }
     }

@@ -1,36 +1,36 @@
 public import Model
 
-/// A server as the cluster describes it.
+/// A broker or controller in a cluster description.
 public struct NodeDescription: Hashable, Sendable {
     public let id: BrokerID
     public let address: ServerAddress
     public let rack: Identifier?
-    /// A fenced broker leads nothing and serves no clients.
+    /// True if the broker is fenced. A fenced broker leads no partitions and serves no clients.
     public let isFenced: Bool
 }
 
 /// The cluster as one of its servers sees it.
 public struct ClusterDescription: Hashable, Sendable {
     public let clusterID: String
-    /// With controllers as servers the active one; brokers name any broker that forwards to it.
+    /// The active controller if the client is bootstrapped from controllers. Otherwise, a broker that forwards to it.
     public let controllerID: BrokerID
-    /// Ascending by id.
+    /// The nodes, sorted by ID.
     public let nodes: [NodeDescription]
 }
 
 /// One partition of a topic.
 public struct PartitionDescription: Hashable, Sendable {
     public let partition: Int32
-    /// `.none` if there is none.
+    /// The leader, or `.none` if the partition has no leader.
     public let leader: BrokerID
     public let leaderEpoch: LeaderEpoch
-    /// In the order of preference.
+    /// The replicas, in order of leader preference.
     public let replicas: [BrokerID]
     public let inSyncReplicas: [BrokerID]
-    /// Replicas that may be elected although they are not in sync (KIP-966); nil if the server does not
-    /// tell.
+    /// The eligible leader replicas (ELR), which may be elected although they are not in the ISR (KIP-966). Nil if the
+    /// server does not report them.
     public let eligibleLeaders: [BrokerID]?
-    /// Those that were last eligible; nil if the server does not tell.
+    /// The last known ELR, or nil if the server does not report it.
     public let lastKnownEligibleLeaders: [BrokerID]?
     public let offlineReplicas: [BrokerID]
 }
@@ -40,20 +40,20 @@ public struct TopicDescription: Hashable, Sendable {
     public let name: Identifier
     public let id: TopicID
     public let isInternal: Bool
-    /// Ascending by number.
+    /// The partitions, sorted by partition number.
     public var partitions: [PartitionDescription]
 }
 
-/// A topic to be made.
+/// The specification of a topic to create.
 public struct NewTopic: Hashable, Sendable {
     public var name: Identifier
-    /// Nil: the broker's default.
+    /// The partition count, or nil for the broker's default.
     public var partitionCount: Int32?
-    /// Nil: the broker's default.
+    /// The replication factor, or nil for the broker's default.
     public var replicationFactor: Int16?
-    /// Replicas of each partition; instead of the two numbers.
+    /// The replicas of each partition. If not empty, it overrides `partitionCount` and `replicationFactor`.
     public var assignment: [[BrokerID]]
-    /// In this order.
+    /// The topic's configuration overrides, which are sent in this order.
     public var configs: [ConfigSetting]
 
     public init(
@@ -68,7 +68,7 @@ public struct NewTopic: Hashable, Sendable {
     }
 }
 
-/// A name and a value.
+/// A configuration name and its value.
 public struct ConfigSetting: Hashable, Sendable {
     public let name: String
     public let value: String?
@@ -79,9 +79,9 @@ public struct ConfigSetting: Hashable, Sendable {
     }
 }
 
-/// Something that has configuration.
+/// A resource that has a configuration, such as a topic or a broker.
 public struct ConfigResource: Hashable, Sendable {
-    /// Kinds, with their numbers on the wire.
+    /// The resource type. Raw values are the values in the wire protocol.
     public enum Kind: Int8, Hashable, Sendable {
         case topic = 2
         case broker = 4
@@ -91,7 +91,7 @@ public struct ConfigResource: Hashable, Sendable {
     }
 
     public let kind: Kind
-    /// Empty for what applies to all brokers.
+    /// The resource name. An empty broker name selects the cluster-wide default for all brokers.
     public let name: Identifier
 
     public init(_ kind: Kind, _ name: Identifier) {
@@ -100,7 +100,7 @@ public struct ConfigResource: Hashable, Sendable {
     }
 }
 
-/// Where a value comes from, with its number on the wire.
+/// The source of a configuration value. Raw values are the values in the wire protocol.
 public enum ConfigSource: Int8, Hashable, Sendable {
     case unknown = 0
     case dynamicTopic = 1
@@ -112,7 +112,7 @@ public enum ConfigSource: Int8, Hashable, Sendable {
     case dynamicClientMetrics = 7
     case dynamicGroup = 8
 
-    /// As Kafka's tools print it.
+    /// The source's name as Kafka's tools print it.
     public var name: String {
         switch self {
         case .unknown: "UNKNOWN"
@@ -128,9 +128,9 @@ public enum ConfigSource: Int8, Hashable, Sendable {
     }
 }
 
-/// A configuration value in force.
+/// The effective value of a configuration property.
 public struct ConfigEntry: Hashable, Sendable {
-    /// One of the places the value could come from, nearest first.
+    /// A value for the property from one source. Synonyms are listed in order of precedence.
     public struct Synonym: Hashable, Sendable {
         public let name: String
         public let value: String?
@@ -138,7 +138,7 @@ public struct ConfigEntry: Hashable, Sendable {
     }
 
     public let name: String
-    /// Nil also where it is sensitive.
+    /// The value, or nil if it is unset or sensitive.
     public let value: String?
     public let source: ConfigSource
     public let isSensitive: Bool
@@ -146,7 +146,7 @@ public struct ConfigEntry: Hashable, Sendable {
     public let synonyms: [Synonym]
 }
 
-/// A change of one configuration value.
+/// An incremental change to one configuration value.
 public enum ConfigChange: Hashable, Sendable {
     case set(String, String)
     case delete(String)
@@ -160,13 +160,13 @@ public enum ConfigChange: Hashable, Sendable {
     }
 }
 
-/// Which leader to elect, with its number on the wire.
+/// The type of a leader election. Raw values are the values in the wire protocol.
 public enum ElectionType: Int8, Hashable, Sendable {
     case preferred = 0
     case unclean = 1
 }
 
-/// A position in a partition to be looked up.
+/// The offset to look up with ListOffsets.
 public enum OffsetSpec: Hashable, Sendable {
     case latest
     case earliest
@@ -175,10 +175,10 @@ public enum OffsetSpec: Hashable, Sendable {
     case earliestLocal
     case latestTiered
     case earliestPendingUpload
-    /// The first record at or after it.
+    /// The first record at or after this timestamp.
     case timestamp(Timestamp)
 
-    /// The number on the wire.
+    /// The value of the request's timestamp field.
     public var wireValue: Int64 {
         switch self {
         case .latest: -1
@@ -191,7 +191,7 @@ public enum OffsetSpec: Hashable, Sendable {
         }
     }
 
-    /// The first version of ListOffsets that knows it.
+    /// The first ListOffsets version that supports this lookup.
     var firstVersion: Int16 {
         switch self {
         case .latest, .earliest, .timestamp: 1
@@ -203,9 +203,9 @@ public enum OffsetSpec: Hashable, Sendable {
     }
 }
 
-/// A position that was looked up.
+/// The result of an offset lookup.
 public struct ListedOffset: Hashable, Sendable {
-    /// `.none` if there is no such record.
+    /// The offset, or `.none` if no record matches.
     public let offset: Offset
     public let timestamp: Timestamp
     public let leaderEpoch: LeaderEpoch
@@ -214,10 +214,11 @@ public struct ListedOffset: Hashable, Sendable {
 /// A replica of the metadata quorum.
 public struct QuorumReplica: Hashable, Sendable {
     public let id: BrokerID
-    /// `.unassigned` if it is not known.
+    /// The replica's directory ID, or `.unassigned` if unknown.
     public let directoryID: DirectoryID
     public let logEndOffset: Offset
-    /// `.none` if it has not fetched, or is the leader of an old version.
+    /// The time of the replica's last fetch. It is `.none` if the replica has not fetched, and for a leader of an old
+    /// version.
     public let lastFetch: Timestamp
     public let lastCaughtUp: Timestamp
 }
@@ -229,7 +230,7 @@ public struct QuorumDescription: Hashable, Sendable {
     public let highWatermark: Offset
     public let voters: [QuorumReplica]
     public let observers: [QuorumReplica]
-    /// Endpoints of controllers, ascending by id; empty if the server does not tell.
+    /// The endpoints of each controller, or empty if the server does not report them.
     public let endpoints: [BrokerID: [Endpoint]]
 }
 
@@ -239,18 +240,18 @@ public struct FeatureRange: Hashable, Sendable {
     public let max: Int16
 }
 
-/// What one server speaks.
+/// The API versions and features that one server supports.
 public struct NodeApiVersions: Hashable, Sendable {
     public struct Entry: Hashable, Sendable {
         public let key: Int16
         public let min: Int16
         public let max: Int16
     }
-    /// In the order of the answer.
+    /// The supported APIs, in response order.
     public let entries: [Entry]
     public let supportedFeatures: [String: FeatureRange]
     /// Finalized maximum levels.
     public let finalizedFeatures: [String: Int16]
-    /// -1 if unknown.
+    /// The epoch of the finalized features, or -1 if unknown.
     public let finalizedEpoch: Int64
 }

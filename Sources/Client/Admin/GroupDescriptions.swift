@@ -1,16 +1,16 @@
 public import Model
 
-/// A group among others.
+/// One group in the result of `listGroups`.
 public struct GroupListing: Hashable, Sendable {
     /// The types of groups, as Kafka's clients and tools name them.
     public static let types = ["Classic", "Consumer", "Share", "Streams"]
 
     public let id: Identifier
-    /// `consumer` for consumers; empty for a group that only keeps offsets.
+    /// The protocol type: `consumer` for consumers, or empty for a group that only stores offsets.
     public let protocolType: Identifier
-    /// As Kafka names it: `Stable`, `Empty`, … ; empty if the broker does not tell.
+    /// Kafka's name of the group state, such as `Stable` or `Empty`. Empty if the broker does not report it.
     public let state: String
-    /// One of `types`; empty if the broker does not tell.
+    /// One of `types`, or empty if the broker does not report the type.
     public let type: String
 }
 
@@ -20,11 +20,12 @@ public struct GroupDescription: Hashable, Sendable {
         public let id: Identifier
         public let instanceID: Identifier?
         public let clientID: Identifier
-        /// With a slash before it, as brokers tell it.
+        /// The client's host as the broker reports it, with a leading slash.
         public let host: Identifier
-        /// Ascending; nil if it could not be read.
+        /// The assigned partitions in ascending order, or nil if the assignment could not be decoded.
         public let assignment: [TopicPartition]?
-        /// The member's epoch, what it is to own, and whether it speaks the new protocol: KIP-848 only.
+        /// The member epoch. It is nil in classic groups, as are `target` (the target assignment) and `isUpgraded`
+        /// (whether the member uses the KIP-848 protocol).
         public let epoch: Int32?
         public let target: [TopicPartition]?
         public let isUpgraded: Bool?
@@ -33,39 +34,39 @@ public struct GroupDescription: Hashable, Sendable {
     public let id: Identifier
     public let isClassic: Bool
     public let state: String
-    /// The assignor, or the protocol that the members chose.
+    /// The server-side assignor, or the protocol that the members of a classic group selected.
     public let assignor: String
-    /// KIP-848 only.
+    /// The group epoch, or nil for a classic group.
     public let epoch: Int32?
     public let targetEpoch: Int32?
-    /// Ascending by id.
+    /// The members, sorted by ID.
     public let members: [Member]
     public let coordinator: NodeDescription
-    /// Its last rebalances, oldest first, where they were asked for and the broker is a Martlet.
+    /// The recent rebalances, oldest first. Empty unless the history was requested from a Martlet broker.
     public var history: [GroupRebalance] = []
 }
 
-/// A rebalance that has ended: why a group shared its partitions out anew.
+/// A completed rebalance of a group, with its cause and duration.
 public struct GroupRebalance: Hashable, Sendable {
     public let began: Timestamp
     public let took: Duration
-    /// For people.
+    /// A human-readable description of the cause.
     public let cause: String
-    /// The member that caused it; empty if no member did.
+    /// The member that triggered the rebalance, or empty if no member did.
     public let member: Identifier
-    /// The member that the others waited for last; empty if nobody waited.
+    /// The last member that the rebalance waited for, or empty if it did not wait.
     public let waitedFor: Identifier
-    /// Whether `waitedFor` never came, and was removed.
+    /// True if `waitedFor` timed out and was removed from the group.
     public let hasTimedOut: Bool
-    /// The generation, or the group's epoch, that it led to.
+    /// The resulting generation or group epoch.
     public let generation: Int32
-    /// Members afterwards.
+    /// The number of members after the rebalance.
     public let memberCount: Int
 }
 
-/// A member of a classic group to be removed.
+/// The identifier of a member to remove from a classic group.
 public enum GroupMemberName: Hashable, Sendable {
     case memberID(Identifier)
-    /// A static member, by its instance.
+    /// A static member, identified by its instance ID.
     case instanceID(Identifier)
 }

@@ -1,11 +1,11 @@
 public import Model
 
-/// A group of an application of Kafka Streams (KIP-1071): what it processes, and who does it.
+/// The description of a streams group (KIP-1071): its topology, members and task assignments.
 public struct StreamsGroupDescription: Hashable, Sendable {
-    /// Partitions of one part of the topology.
+    /// The tasks of one subtopology, identified by their partitions.
     public struct Tasks: Hashable, Sendable {
         public let subtopology: Identifier
-        /// Ascending.
+        /// The partition numbers, in ascending order.
         public let partitions: [Int32]
 
         public init(subtopology: Identifier, partitions: [Int32]) {
@@ -14,12 +14,12 @@ public struct StreamsGroupDescription: Hashable, Sendable {
         }
     }
 
-    /// What a member does: each list ascending by subtopology.
+    /// A member's tasks. Each list is sorted by subtopology.
     public struct Assignment: Hashable, Sendable {
         public let active: [Tasks]
-        /// Copies of another member's state.
+        /// The standby tasks, which replicate the state of another member's active tasks.
         public let standby: [Tasks]
-        /// Copies that are to be active soon.
+        /// The warm-up tasks, which restore state before they become active.
         public let warmup: [Tasks]
 
         public init(active: [Tasks], standby: [Tasks] = [], warmup: [Tasks] = []) {
@@ -32,7 +32,7 @@ public struct StreamsGroupDescription: Hashable, Sendable {
     public struct Member: Hashable, Sendable {
         public let id: Identifier
         public let clientID: Identifier
-        /// Members of one process share its disk.
+        /// The ID of the member's process. Members of one process share its local state on disk.
         public let processID: Identifier
         public let epoch: Int32
         public let isClassic: Bool
@@ -54,12 +54,12 @@ public struct StreamsGroupDescription: Hashable, Sendable {
         }
     }
 
-    /// A part of the topology whose tasks are assigned together: one for each partition of what it reads.
+    /// A part of the topology that has one task per partition of its input topics.
     public struct Subtopology: Hashable, Sendable {
         public let id: Identifier
-        /// Topics of the user's.
+        /// The input topics that the user provides.
         public let sources: [Identifier]
-        /// Topics of the application's own.
+        /// The internal repartition topics that the subtopology reads.
         public let repartitionSources: [Identifier]
         public let changelogs: [Identifier]
 
@@ -75,14 +75,14 @@ public struct StreamsGroupDescription: Hashable, Sendable {
     }
 
     public let id: Identifier
-    /// As Kafka names it: `Stable`, `NotReady`, …
+    /// Kafka's name of the group state, such as `Stable` or `NotReady`.
     public let state: String
     public let epoch: Int32
     public let targetEpoch: Int32
     public let topologyEpoch: Int32
-    /// Ascending by id; empty as long as no member has told it.
+    /// The subtopologies, sorted by ID. Empty until a member has sent the topology.
     public let subtopologies: [Subtopology]
-    /// Ascending by id.
+    /// The members, sorted by ID.
     public let members: [Member]
     public let coordinator: NodeDescription
 
@@ -100,14 +100,14 @@ public struct StreamsGroupDescription: Hashable, Sendable {
         self.coordinator = coordinator
     }
 
-    /// Topics that the application reads and has not made itself.
+    /// The application's input topics, excluding its internal topics.
     public var sourceTopics: Set<Identifier> { Set(subtopologies.flatMap(\.sources)) }
 
-    /// What members read for their active tasks, ascending.
+    /// The input partitions of all active tasks, in ascending order.
     public var activePartitions: [TopicPartition] {
         var found: Set<TopicPartition> = []
         for tasks in members.flatMap(\.assignment.active) {
-            // A member may know of a part that the topology has no more.
+            // A member's assignment may refer to a subtopology that no longer exists.
             let part = subtopologies.first { $0.id == tasks.subtopology }
             for topic in (part?.sources ?? []) + (part?.repartitionSources ?? []) {
                 found.formUnion(tasks.partitions.map { TopicPartition(topic, $0) })

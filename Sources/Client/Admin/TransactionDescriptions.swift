@@ -1,37 +1,37 @@
 public import Model
 
-/// A transactional id among others.
+/// One transactional ID in the result of `listTransactions`.
 public struct TransactionListing: Hashable, Sendable {
     public let id: Identifier
     public let coordinator: BrokerID
     public let producerID: ProducerID
-    /// As Kafka names it: `Ongoing`, `CompleteCommit`, …
+    /// Kafka's name of the transaction state, such as `Ongoing` or `CompleteCommit`.
     public let state: String
 }
 
-/// A transactional id as its coordinator knows it.
+/// The coordinator's state for a transactional ID.
 public struct TransactionDescription: Hashable, Sendable {
     public let id: Identifier
     public let coordinator: BrokerID
     public let producerID: ProducerID
     public let producerEpoch: Int16
-    /// As Kafka names it.
+    /// Kafka's name of the transaction state.
     public let state: String
     public let timeout: Duration
-    /// When its transaction began; nil if none has.
+    /// The start time of the transaction, or nil if none has started.
     public let startedAt: Timestamp?
-    /// Ascending.
+    /// The partitions in the transaction, in ascending order.
     public let partitions: [TopicPartition]
 }
 
-/// A producer as one partition remembers it.
+/// A partition's state for one producer.
 public struct ProducerDescription: Hashable, Sendable {
     public let id: ProducerID
     public let epoch: Int16
-    /// -1 before the first marker.
+    /// The coordinator epoch of the last transaction marker, or -1 before the first marker.
     public let coordinatorEpoch: Int32
     public let lastSequence: Int32
     public let lastTimestamp: Timestamp
-    /// Where its open transaction begins; nil without one.
+    /// The first offset of the producer's open transaction, or nil if there is none.
     public let transactionStart: Offset?
 }

@@ -1,40 +1,40 @@
 public import Model
 
-// What the application of a share consumer wants.
+// Share consumer operations that the application invokes.
 
 extension ClientDriver {
-    /// Becomes a member of the share group that reads these topics, or changes them.
+    /// Joins the share group with a subscription to these topics, or replaces the current subscription.
     public func subscribeShared(_ topics: [Identifier]) throws(ClientError) {
         try core.subscribeShared(topics, now: now)
         advanceLater()
     }
 
-    /// The application waits for borrowed records.
+    /// Records that the application has started a poll.
     public func sharedPollBegan() throws(ClientError) {
         try core.sharedPollBegan(now: now)
         advanceLater()
     }
 
-    /// The application works.
+    /// Records that the poll has returned and the application is processing records.
     public func sharedPollEnded() {
         core.sharedPollEnded(now: now)
         advanceLater()
     }
 
-    /// Borrowed records, up to `max.poll.records`.
+    /// Removes and returns up to `max.poll.records` acquired records.
     public func takeShared() throws(ClientError) -> [ShareRecord] {
         advanceLater()
         return try core.takeShared()
     }
 
-    /// Says what is to become of a record.
+    /// Records an acknowledgement, which the next poll or commit sends.
     public func acknowledge(
         _ partition: TopicPartition, _ offset: Offset, _ type: AcknowledgeType
     ) throws(ClientError) {
         try core.acknowledge(partition, offset, type)
     }
 
-    /// Sends what was acknowledged, and tells what became of it.
+    /// Sends the pending acknowledgements and passes their results to `then`.
     public func commitShared(
         within limit: Duration, then: @escaping ([AcknowledgementOutcome]) -> Void
     ) {
@@ -44,7 +44,7 @@ extension ClientDriver {
         advanceLater()
     }
 
-    /// Gives back what was borrowed and leaves the share group.
+    /// Releases the acquired records and leaves the share group.
     public func leaveShared(then: @escaping () -> Void) {
         goodbyes.append(then)
         core.leaveShared(now: now)

@@ -2,32 +2,33 @@ internal import Bytes
 public import Model
 internal import Ports
 
-/// Performs what a `ClientCore` wants done, on one loop, and tells it what happens there.
+/// The I/O driver of a `ClientCore`. It runs on one event loop, performs the core's effects and feeds socket and timer
+/// events back to the core.
 ///
-/// The core is advanced once per turn of the loop, however much happened in it: what was sent in a turn
-/// leaves in one write, and records given one by one leave in the same request.
+/// The driver advances the core once per loop iteration, regardless of the number of events. Data sent in one iteration
+/// therefore goes out in one write, and individually appended records share a request.
 public final class ClientDriver {
     var core: ClientCore
     public let runtime: ClientRuntime
     private let socketOptions: SocketOptions
-    /// Why no connection can be encrypted as it is wanted: each ends with it.
+    /// The error from creating the TLS context, if any. Every connection attempt fails with this error.
     private let tlsFault: TLSError?
     private var connections: [ConnectionID: Line] = [:]
     private var answers: [CallID: (Result<CallAnswer, ClientError>) -> Void] = [:]
     private var timer: (id: TimerID, deadline: Instant)?
     private var isAdvanceDue = false
 
-    /// What became of records, one batch at a time.
+    /// Called with the result of each produced batch.
     public var onDelivery: (Delivery) -> Void = { _ in }
-    /// The producer's buffer has room again.
+    /// Called when the producer's buffer has free space again.
     public var onRoom: () -> Void = {}
-    /// Everything that was there at the call of `flush` is done with.
+    /// Called when all records appended before `flush` are acknowledged or have failed.
     public var onFlushed: () -> Void = {}
-    /// There is something to take, or a failure.
+    /// Called when the consumer has records or an error to return.
     public var onRecords: () -> Void = {}
-    /// The partitions of the group moved.
+    /// Called for each rebalance event of the consumer's group.
     public var onRebalance: (RebalanceEvent) -> Void = { _ in }
-    /// What became of acknowledgements of a share consumer.
+    /// Called with the result of a share consumer's acknowledgements.
     public var onAcknowledged: (AcknowledgementOutcome) -> Void = { _ in }
     private var commits: [UInt64: (ClientError?) -> Void] = [:]
     private var offsetQuestions: [UInt64: (CommittedOffsets) -> Void] = [:]
@@ -39,7 +40,7 @@ public final class ClientDriver {
     /// four bytes read as a larger length.
     private static let firstResponseBytesMax = 512 << 20
 
-    /// Made and used on `runtime.loop` only.
+    /// Creates a driver. It must be created and used only on `runtime.loop`.
     public init(
         _ configuration: ClientConfiguration, producer: ProducerConfiguration? = nil,
         consumer: ConsumerConfiguration? = nil, share: ShareConfiguration? = nil,
@@ -68,10 +69,10 @@ public final class ClientDriver {
     var now: Instant { runtime.loop.now }
 }
 
-// MARK: - Wishes
+// MARK: - Client operations
 
 extension ClientDriver {
-    /// Asks one question.
+    /// Sends a single request and passes the response or error to `then`.
     public func call(
         _ request: OutgoingRequest, to destination: Destination, within limit: Duration? = nil,
         then: @escaping (Result<CallAnswer, ClientError>) -> Void
@@ -81,7 +82,7 @@ extension ClientDriver {
         advanceLater()
     }
 
-    /// Gives a record to the producer.
+    /// Appends a record to the producer's buffer.
     public func send(
         _ record: ProducerRecord, token: UInt64
     ) throws(ClientError) -> AppendOutcome {
@@ -91,60 +92,61 @@ extension ClientDriver {
         return outcome
     }
 
-    /// Records given from now on are of a transaction of this producer. All before are done with.
+    /// Makes subsequent records part of a transaction with this producer ID and epoch. All earlier records must have
+    /// completed.
     public func beginTransaction(as id: ProducerID, epoch: Int16) {
         core.producer?.beginTransaction(as: ProducerIdentity(id: id, epoch: epoch))
         advanceLater()
     }
 
-    /// Hurries everything given to the producer so far; `onFlushed` follows.
+    /// Sends all buffered records without lingering. `onFlushed` is called when they have completed.
     public func flush() {
         core.flush()
         advanceLater()
     }
 
-    /// Reads these partitions and no others.
+    /// Replaces the consumer's assignment with these partitions.
     public func assign(_ assignment: [(partition: TopicPartition, start: StartPosition)]) {
         core.assign(assignment)
         advanceLater()
     }
 
-    /// Reads all partitions of these topics without a group, those that come later too.
+    /// Reads all current and future partitions of the subscribed topics without joining a group.
     public func follow(_ subscription: Subscription) throws(ClientError) {
         try core.follow(subscription)
         advanceLater()
     }
 
-    /// Goes on elsewhere. False if the partition is not assigned.
+    /// Moves the position in a partition to `start`. Returns false if the partition is not assigned.
     public func seek(_ partition: TopicPartition, to start: StartPosition) -> Bool {
         advanceLater()
         return core.seek(partition, to: start)
     }
 
-    /// The application has not used what it was handed from these places on.
+    /// Rewinds each partition to the given offset, the first one that the application has not processed.
     public func giveBack(from places: [TopicPartition: Offset]) {
         core.giveBack(from: places)
         advanceLater()
     }
 
-    /// Stops or resumes fetching of a partition. False if it is not assigned.
+    /// Pauses or resumes fetching from a partition. Returns false if the partition is not assigned.
     public func setPaused(_ partition: TopicPartition, _ isPaused: Bool) -> Bool {
         advanceLater()
         return core.setPaused(partition, isPaused)
     }
 
-    /// The next offset to be handed out, nil if not known yet.
+    /// Returns the offset of the next record to return to the application, or nil if it is not known yet.
     public func position(of partition: TopicPartition) -> Offset? {
         core.position(of: partition)
     }
 
-    /// What has been fetched, about `limit` bytes of it.
+    /// Removes and returns about `limit` bytes of fetched data.
     public func take(atMost limit: Int = .max) throws(ClientError) -> [FetchedChunk] {
         advanceLater()
         return try core.take(atMost: limit)
     }
 
-    /// Fails everything that is under way and closes all connections.
+    /// Fails all pending operations and closes all connections.
     public func close() {
         core.close(now: now)
         perform()
@@ -153,26 +155,27 @@ extension ClientDriver {
     }
 }
 
-// MARK: - The group's wishes
+// MARK: - Group operations
 
-/// Committed offsets by partition; those without one are absent.
+/// The result of an offset fetch. Partitions without a committed offset are omitted.
 public typealias CommittedOffsets = Result<[TopicPartition: CommittedOffset], ClientError>
 
 extension ClientDriver {
-    /// Becomes a member of the group with this subscription, or changes it.
+    /// Joins the group with this subscription, or replaces the current subscription.
     public func subscribe(_ subscription: Subscription) throws(ClientError) {
         try core.subscribe(subscription, now: now)
         advanceLater()
     }
 
-    /// Commits, gives up everything and leaves.
+    /// Commits offsets, revokes all partitions and leaves the group.
     public func leave(then: @escaping () -> Void) {
         goodbyes.append(then)
         core.leave(now: now)
         advanceLater()
     }
 
-    /// Commits these, or what was handed out before `unread`.
+    /// Commits `offsets`. If `offsets` is nil, commits the current positions, excluding the records from `unread`
+    /// onward.
     public func commit(
         _ offsets: [TopicPartition: CommittedOffset]?,
         before unread: [TopicPartition: Offset] = [:],
@@ -188,7 +191,7 @@ extension ClientDriver {
         advanceLater()
     }
 
-    /// Looks committed offsets up.
+    /// Fetches the committed offsets of these partitions.
     public func committed(
         _ partitions: [TopicPartition], within limit: Duration,
         then: @escaping (CommittedOffsets) -> Void
@@ -199,35 +202,35 @@ extension ClientDriver {
         advanceLater()
     }
 
-    /// The application waits for records, and is done with those it had.
+    /// Records that the application has started a poll, which marks the previously returned records as processed.
     public func pollBegan() {
         core.pollBegan(now: now)
         advanceLater()
     }
 
-    /// The application works.
+    /// Records that the poll has returned and the application is processing records.
     public func pollEnded() {
         core.pollEnded(now: now)
         advanceLater()
     }
 
-    /// Whether giving partitions up waits for `listenerIsDone`.
+    /// Sets whether partition revocation waits for `listenerIsDone`.
     public func setListening(_ isListening: Bool) { core.setListening(isListening) }
 
-    /// Whoever listens has dealt with the last event.
+    /// Records that the rebalance listener has handled the last event.
     public func listenerIsDone() {
         core.listenerIsDone()
         advanceLater()
     }
 
-    /// What is assigned, ascending.
+    /// The assigned partitions, in ascending order.
     public var assignment: [TopicPartition] { core.assignment }
 
     /// This member's id and its generation or epoch; nil without a group.
     public var membership: (memberID: Identifier, epoch: Int32)? { core.membership }
 }
 
-// MARK: - Turns
+// MARK: - Event loop iterations
 
 extension ClientDriver {
     func advanceLater() {
@@ -306,7 +309,7 @@ extension ClientDriver {
 // MARK: - Connections
 
 extension ClientDriver {
-    /// One connection: it passes on what happens there under the core's name for it.
+    /// The handler of one connection. It forwards the connection's events to the driver with the core's `ConnectionID`.
     private final class Line: ConnectionHandler {
         let id: ConnectionID
         weak var driver: ClientDriver?
@@ -353,7 +356,7 @@ extension ClientDriver {
 }
 
 extension CloseReason {
-    /// For messages.
+    /// The close reason as text for error messages.
     fileprivate var words: String {
         switch self {
         case .closedByPeer: "the server closed it"

@@ -1,7 +1,7 @@
 internal import Model
 internal import Ports
 
-/// The consumer's half on the loop: who waits for records, and who listens to the group.
+/// The event loop side of a `Consumer`. It tracks the pending poll and the rebalance listener.
 final class ConsumerDesk {
     typealias Completion = @Sendable (Result<[FetchedChunk], ClientError>) -> Void
 
@@ -10,13 +10,13 @@ final class ConsumerDesk {
     private let closeLimit: Duration
     private var waiting: (limit: Int, timer: TimerID, completion: Completion)?
     private var listener = RebalanceListener()
-    /// Somebody is in a hurry: nothing is handed out any more.
+    /// True after `interrupt`. Polls fail from then on.
     private var isInterrupted = false
-    /// Asked to end: nothing is handed out any more.
+    /// True once `close` has been called. Polls return no more records.
     private var isClosed = false
-    /// Ends a close that is under way.
+    /// Completes a close that is in progress.
     private var finishClose: (() -> Void)?
-    /// Has ended: committed, and left the group if it was reached in time.
+    /// True once the close has completed, whether or not the commit and the group leave succeeded in time.
     private var hasEnded = false
 
     init(
@@ -30,7 +30,7 @@ final class ConsumerDesk {
         driver.onRebalance = { [unowned self] in listener.take($0) }
     }
 
-    /// Answers with what there is, or as soon as there is something, or with nothing after `timeout`.
+    /// Completes as soon as records or an error are available, or with an empty array after `timeout`.
     func poll(atMost limit: Int, timeout: Duration, _ completion: @escaping Completion) {
         guard waiting == nil else {
             return completion(.failure(.tooMany(limit: 1, of: "polls of one consumer")))
@@ -69,23 +69,23 @@ final class ConsumerDesk {
         waiting.completion(result)
     }
 
-    /// The next event of the group, nil once the consumer is closed. Whoever asks has dealt with the one
-    /// before.
+    /// Passes the next rebalance event to `completion`, or nil once the consumer is closed. The call also marks the
+    /// previous event as handled.
     func nextEvent(_ completion: @escaping RebalanceListener.Completion) {
-        // While it leaves, the group waits for the listener still.
+        // Check `hasEnded` rather than `isClosed`, because a closing member still waits for the listener.
         guard !hasEnded else { return completion(nil) }
         driver.setListening(true)
         if listener.hasHeard { driver.listenerIsDone() }
         listener.wait(completion)
     }
 
-    /// Nobody listens any more: the group waits for nobody.
+    /// Unregisters the listener, so that rebalances no longer wait for it.
     func stopListening() {
         driver.setListening(false)
         driver.listenerIsDone()
     }
 
-    /// Commits and leaves the group, if there is one and it can be reached in time; then ends.
+    /// Closes the consumer. A group member first tries to commit and leave the group, for at most `closeLimit`.
     func close(_ completion: @escaping @Sendable () -> Void) {
         guard !isClosed, closeLimit > .zero else {
             finish()
@@ -109,7 +109,8 @@ final class ConsumerDesk {
         }
     }
 
-    /// Ends polls, so that whoever reads may close; if that is under way, ends it.
+    /// Fails pending and future polls so that the polling task can close the consumer. Completes a close that is
+    /// already in progress.
     func interrupt() {
         isInterrupted = true
         if isClosed, !hasEnded { finishClose?() } else { answer(.failure(.closed)) }
@@ -124,16 +125,16 @@ final class ConsumerDesk {
     }
 }
 
-/// Events of a group on their way to the one who listens.
+/// A queue of rebalance events that have not been delivered to the application's listener yet.
 struct RebalanceListener {
     typealias Completion = @Sendable (RebalanceEvent?) -> Void
 
     private var events: [RebalanceEvent] = []
     private var waiting: Completion?
-    /// Whether the last event has been handed out and nothing was asked for since.
+    /// True if an event has been delivered and the listener has not requested the next one yet.
     private(set) var hasHeard = false
 
-    /// Events kept for a listener that is slow, or for one that is to come; the oldest go first.
+    /// The maximum number of events queued for a slow or absent listener. The oldest event is dropped first.
     static let eventsMax = 1_000
 
     mutating func take(_ event: RebalanceEvent) {

@@ -1,14 +1,15 @@
 internal import Model
 internal import Ports
 
-/// The producer's half on the loop: who waits for which record, and who for room.
+/// The event loop side of a `Producer`. It tracks each record's completion callback and the records that wait for
+/// buffer space.
 final class ProducerDesk {
     private let driver: ClientDriver
     private let runtime: ClientRuntime
     private let blockMax: Duration
     private var completions: [UInt64: Producer.Completion] = [:]
     private var nextToken: UInt64 = 0
-    /// Records for which the buffer had no room, in order. As many as callers wait for them.
+    /// Records that wait for buffer space, in arrival order. The queue is bounded because their callers are suspended.
     private var blocked: [(given: Producer.Given, deadline: Instant)] = []
     private var blockTimer: TimerID?
     private var flushes: [@Sendable () -> Void] = []
@@ -28,7 +29,7 @@ final class ProducerDesk {
 
     func take(_ given: [Producer.Given]) {
         for item in given {
-            // Nobody overtakes a record that waits.
+            // To preserve order, queue behind any record that is already blocked.
             guard blocked.isEmpty, admit(item) else {
                 blocked.append((item, runtime.loop.now + blockMax))
                 continue
@@ -37,7 +38,7 @@ final class ProducerDesk {
         armBlockTimer()
     }
 
-    /// False if there is no room.
+    /// Appends the record to the buffer or fails it. Returns false if the buffer is full.
     private func admit(_ item: Producer.Given) -> Bool {
         let token = nextToken
         do {
@@ -61,7 +62,7 @@ final class ProducerDesk {
         flushed(onlyIfIdle: true)
     }
 
-    // MARK: Time
+    // MARK: Timeouts
 
     private func armBlockTimer() {
         guard blockTimer == nil, let first = blocked.first else { return }
@@ -83,7 +84,7 @@ final class ProducerDesk {
         flushed(onlyIfIdle: true)
     }
 
-    // MARK: Ends
+    // MARK: Completion, flush and close
 
     private func delivered(_ delivery: Delivery) {
         for (index, token) in delivery.tokens.enumerated() {
@@ -107,7 +108,8 @@ final class ProducerDesk {
         driver.flush()
     }
 
-    /// Records that wait for room were given before the flush too: it ends when they are gone as well.
+    /// Completes the pending flushes, unless records are still blocked on buffer space. A flush covers those records
+    /// too.
     private func flushed(onlyIfIdle: Bool = false) {
         guard !flushes.isEmpty else { return }
         guard blocked.isEmpty, completions.isEmpty || !onlyIfIdle else {

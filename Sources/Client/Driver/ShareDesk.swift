@@ -1,7 +1,7 @@
 internal import Model
 internal import Ports
 
-/// The share consumer's half on the loop: who waits for records, and what became of acknowledgements.
+/// The event loop side of a `ShareConsumer`. It tracks the pending poll and the acknowledgement results.
 final class ShareDesk {
     typealias Completion = @Sendable (Result<[ShareRecord], ClientError>) -> Void
 
@@ -9,13 +9,13 @@ final class ShareDesk {
     private let runtime: ClientRuntime
     private let closeLimit: Duration
     private var waiting: (timer: TimerID, completion: Completion)?
-    /// Nil until somebody has asked for them.
+    /// The collected acknowledgement results. Nil until the first call to `takeOutcomes`.
     private var outcomes: [AcknowledgementOutcome]?
     private var isClosed = false
     private var hasEnded = false
     private var endWaiters: [@Sendable () -> Void] = []
 
-    /// Outcomes kept for whoever asks for them; of more, the older half goes.
+    /// The maximum number of retained acknowledgement results. At the limit, the older half is dropped.
     static let outcomesMax = 10_000
 
     init(_ client: ClientConfiguration, _ share: ShareConfiguration, runtime: ClientRuntime) {
@@ -37,7 +37,7 @@ final class ShareDesk {
         return outcomes ?? []
     }
 
-    /// Answers with what there is, or as soon as there is something, or with nothing after `timeout`.
+    /// Completes as soon as records or an error are available, or with an empty array after `timeout`.
     func poll(timeout: Duration, _ completion: @escaping Completion) {
         guard !isClosed else { return completion(.failure(.closed)) }
         guard waiting == nil else {
@@ -76,8 +76,8 @@ final class ShareDesk {
         waiting.completion(result)
     }
 
-    /// Sends what was acknowledged, gives back the rest and leaves the group, if all that can be done in time;
-    /// then ends.
+    /// Sends the pending acknowledgements, releases the other records and leaves the group, waiting at most
+    /// `closeLimit`. Then closes the client.
     func close(_ completion: @escaping @Sendable () -> Void) {
         guard !isClosed else { return waitUntilEnded(completion) }
         isClosed = true
@@ -90,7 +90,7 @@ final class ShareDesk {
         }
     }
 
-    /// Runs `completion` once a close that was asked for has ended.
+    /// Calls `completion` once the close has completed.
     func waitUntilEnded(_ completion: @escaping @Sendable () -> Void) {
         if hasEnded { completion() } else { endWaiters.append(completion) }
     }

@@ -1,12 +1,12 @@
 internal import Model
 
-/// Pauses between attempts: doubling from `first` to `most`, each up to a fifth longer or shorter, so that
-/// clients that failed together do not come back together (KIP-580).
+/// An exponential backoff that doubles from `first` up to `most`. A jitter of up to 20 % in either direction keeps
+/// clients that failed together from retrying together (KIP-580).
 struct Backoff: Hashable, Sendable {
     let first: Duration
     let most: Duration
 
-    /// The pause after `failures` failed attempts (at least one).
+    /// Returns the backoff after `failures` failed attempts. `failures` must be at least 1.
     func pause(after failures: Int, using random: inout PRNG) -> Duration {
         precondition(failures > 0, "a pause follows a failure")
         let doublings = min(failures - 1, 20)

@@ -1,19 +1,20 @@
 internal import Bytes
 public import Model
 
-/// Who can answer a call.
+/// The node to which a call is sent.
 public enum Destination: Hashable, Sendable {
     /// Any server.
     case any
-    /// The controller; with brokers as servers the one that metadata names for it.
+    /// The active controller. When the client is bootstrapped from brokers, this is the broker that the metadata names
+    /// as the controller.
     case controller
     case node(BrokerID)
 }
 
-/// Single questions, each answered once: what the `Admin` asks.
+/// The table of pending one-off requests, such as those of `Admin`. Each call completes exactly once.
 ///
-/// A call whose connection breaks, or whose server is not known yet, is tried again after a pause until its
-/// deadline. What a server answers is the caller's to judge.
+/// If a call's connection fails or its destination is not known yet, the table retries the call with backoff until its
+/// deadline. The caller interprets the error codes in the response.
 struct CallTable: Sendable {
     private struct Call: Sendable {
         let id: CallID
@@ -23,9 +24,9 @@ struct CallTable: Sendable {
         let limit: Duration
         var failures = 0
         var lastFailure: String?
-        /// Nil while it is under way.
+        /// The earliest time of the next attempt, or nil while the request is in flight.
         var notBefore: Instant?
-        /// Where it went.
+        /// The peer to which the last attempt was sent.
         var peer: Peer?
     }
 
@@ -34,7 +35,7 @@ struct CallTable: Sendable {
     /// The only server of a direct client (`ClientConfiguration.isDirect`); nil for other clients.
     private let directServer: ServerAddress?
 
-    /// Calls that may wait or be under way; more are refused.
+    /// The maximum number of queued and in-flight calls. Further calls fail.
     static let callsMax = 10_000
 
     init(_ configuration: ClientConfiguration) {
@@ -58,7 +59,7 @@ struct CallTable: Sendable {
                 limit: limit, notBefore: now))
     }
 
-    /// Sends what can be sent, and fails what is overdue.
+    /// Fails the calls that have timed out and sends the calls that are ready.
     mutating func advance(
         network: inout Network, metadata: inout MetadataCache, now: Instant,
         effects: inout [ClientEffect]
@@ -92,8 +93,8 @@ struct CallTable: Sendable {
         calls.removeAll { now >= $0.deadline }
     }
 
-    /// Fails calls that only metadata could place, and metadata is refused: these servers are not of the
-    /// kind that is asked for.
+    /// Fails the queued calls that need metadata to find their destination, after the metadata request failed with a
+    /// non-retriable error. This happens, for example, when the bootstrap servers are of the wrong endpoint type.
     private mutating func failWaiting(for refusal: ClientError, effects: inout [ClientEffect]) {
         let stuck = calls.filter { $0.notBefore != nil && $0.destination != .any }
         calls.removeAll { $0.notBefore != nil && $0.destination != .any }
@@ -114,8 +115,8 @@ struct CallTable: Sendable {
             }
             return .node(id)
         case .controller:
-            // Below metadata.version 3.7 controllers do not register, so none are named: any may be asked,
-            // and says if it is not the one.
+            // Below metadata.version 3.7, controllers do not register, so the metadata lists none. Send to any
+            // controller; it returns an error if it is not the active one.
             let isNameless = metadata.isKnown && metadata.nodes.isEmpty
             if isNameless, network.configuration.endpointType == .controllers {
                 return network.anyPeer(now: now)
@@ -180,14 +181,14 @@ struct CallTable: Sendable {
             now + backoff.pause(after: calls[index].failures, using: &random)
     }
 
-    /// Fails everything.
+    /// Fails all pending calls with `closed`.
     mutating func close(effects: inout [ClientEffect]) {
         for call in calls { effects.append(.failed(call.id, .closed)) }
         calls.removeAll()
     }
 
-    /// When `advance` is due. A call that nobody can take yet waits for an event, or for the end of the
-    /// pause of a server.
+    /// Returns the next time at which `advance` must run. A call without an available destination waits for an event or
+    /// for the end of a reconnect backoff.
     func nextDeadline(network: Network, now: Instant) -> Instant {
         var next = Instant.distantFuture
         lazy var nextAttempt = network.nextAttempt

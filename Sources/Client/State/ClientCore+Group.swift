@@ -1,15 +1,16 @@
 internal import Bytes
 public import Model
 
-// The consumer's group, and what its application wants of it. Each wish is followed by `advance`.
+// Consumer group events and operations. The driver calls `advance` after each operation.
 
 extension ClientCore {
-    /// Runs `body` with the group and the consumer, if there are both, and takes over what it has to tell.
+    /// Runs `body` with the group and consumer state machines, if both exist, and collects the group's events as
+    /// effects.
     private mutating func withGroup(
         _ body: (inout GroupCore, inout ConsumerCore, inout Network, inout MetadataCache) -> Void
     ) {
         guard var group, var consumer else { return }
-        // Emptied first, so that neither is copied when it changes.
+        // Clear the properties first to avoid a copy-on-write when `body` mutates the values.
         self.group = nil
         self.consumer = nil
         body(&group, &consumer, &network, &metadata)
@@ -47,14 +48,14 @@ extension ClientCore {
         }
     }
 
-    /// Whoever waits is told that nothing will come.
+    /// Fails the group's pending operations.
     mutating func closeGroup() {
         withGroup { group, _, _, _ in group.close() }
     }
 
-    // MARK: Wishes
+    // MARK: Operations
 
-    /// Becomes a member of the group with this subscription, or changes it.
+    /// Joins the group with this subscription, or replaces the current subscription.
     public mutating func subscribe(
         _ subscription: Subscription, now: Instant
     ) throws(ClientError) {
@@ -66,7 +67,8 @@ extension ClientCore {
         }
     }
 
-    /// Commits, gives up everything and leaves; `left` follows. At once if there is no group.
+    /// Commits offsets, revokes all partitions and leaves the group, then emits `left`. Without a group, emits `left`
+    /// immediately.
     public mutating func leave(now: Instant) {
         guard !isClosed, group != nil else {
             effects.append(.left)
@@ -75,17 +77,18 @@ extension ClientCore {
         withGroup { group, _, _, metadata in group.leave(metadata: &metadata, now: now) }
     }
 
-    /// The application waits for records; what it was handed before it is done with.
+    /// Records that the application has started a poll, which marks the previously returned records as processed.
     public mutating func pollBegan(now: Instant) {
         consumer?.applicationAsks()
         group?.pollBegan(now: now)
     }
 
-    /// The application has something to do.
+    /// Records that the poll has returned and the application is processing records.
     public mutating func pollEnded(now: Instant) { group?.pollEnded(now: now) }
 
-    /// Commits `offsets`, or without them what was handed out before `unread`; `committed` with `wish` follows.
-    /// Without a wish only a failure is told.
+    /// Commits `offsets`. If `offsets` is nil, commits the current positions, excluding the records from `unread`
+    /// onward. The result is a `committed` effect with the operation ID `wish`. If `wish` is nil, only a failure is
+    /// reported.
     public mutating func commit(
         _ offsets: [TopicPartition: CommittedOffset]?,
         before unread: [TopicPartition: Offset] = [:],
@@ -101,7 +104,7 @@ extension ClientCore {
         }
     }
 
-    /// Looks committed offsets up; `committedOffsets` with `wish` follows.
+    /// Fetches committed offsets. The result is a `committedOffsets` effect with the operation ID `wish`.
     public mutating func committed(
         _ partitions: [TopicPartition], wish: UInt64, within limit: Duration, now: Instant
     ) {
@@ -114,20 +117,20 @@ extension ClientCore {
         }
     }
 
-    /// Whether somebody listens to `rebalanced`; giving partitions up then waits for `listenerIsDone`.
+    /// Sets whether a listener handles `rebalanced` effects. If so, partition revocation waits for `listenerIsDone`.
     public mutating func setListening(_ isListening: Bool) { group?.isListening = isListening }
 
-    /// Whoever listens has dealt with what it was told last.
+    /// Records that the rebalance listener has handled the last event.
     public mutating func listenerIsDone() {
         withGroup { group, consumer, _, _ in group.listenerIsDone(&consumer) }
     }
 
-    /// What the group has assigned to this consumer, or what it was told to read; ascending.
+    /// The partitions assigned by the group or manually, in ascending order.
     public var assignment: [TopicPartition] {
         (consumer?.cursors.map(\.partition) ?? []).sorted()
     }
 
-    /// The member's id in its group, empty while it has none, and its generation or member epoch.
+    /// The member ID (empty until one is assigned) and the generation or member epoch. Nil without a group.
     public var membership: (memberID: Identifier, epoch: Int32)? {
         group.map { ($0.memberID, $0.epoch) }
     }

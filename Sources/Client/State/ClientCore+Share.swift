@@ -1,15 +1,15 @@
 internal import Bytes
 public import Model
 
-// The share consumer, and what its application wants of it. Each wish is followed by `advance`.
+// Share consumer events and operations. The driver calls `advance` after each operation.
 
 extension ClientCore {
-    /// Runs `body` with the share consumer, if there is one, and takes over what it has to tell.
+    /// Runs `body` with the share consumer state machine, if there is one, and collects its events as effects.
     mutating func withShare(
         _ body: (inout ShareCore, inout Network, inout MetadataCache) -> Void
     ) {
         guard var share else { return }
-        // Emptied first, so that it is not copied when it changes.
+        // Clear the property first to avoid a copy-on-write when `body` mutates the value.
         self.share = nil
         body(&share, &network, &metadata)
         effects += share.events
@@ -49,9 +49,9 @@ extension ClientCore {
         }
     }
 
-    // MARK: Wishes
+    // MARK: Operations
 
-    /// Becomes a member of the share group that reads these topics, or changes them.
+    /// Joins the share group with a subscription to these topics, or replaces the current subscription.
     ///
     /// - Throws: `closed`.
     public mutating func subscribeShared(_ topics: [Identifier], now: Instant) throws(ClientError) {
@@ -59,17 +59,18 @@ extension ClientCore {
         withShare { share, _, metadata in share.subscribe(topics, metadata: &metadata, now: now) }
     }
 
-    /// The application waits for borrowed records.
+    /// Records that the application has started a poll.
     ///
-    /// - Throws: `unacknowledged` if it has yet to say what became of those before.
+    /// - Throws: `unacknowledged` in explicit mode if records from the previous poll are not acknowledged.
     public mutating func sharedPollBegan(now: Instant) throws(ClientError) {
         try share?.pollBegan(now: now)
     }
 
-    /// The application has something to do.
+    /// Records that the poll has returned and the application is processing records.
     public mutating func sharedPollEnded(now: Instant) { share?.pollEnded(now: now) }
 
-    /// Borrowed records, up to `max.poll.records`. Throws a failure, each once.
+    /// Removes and returns up to `max.poll.records` acquired records. If there are none, throws the pending error, if
+    /// any. Each error is thrown once.
     public mutating func takeShared() throws(ClientError) -> [ShareRecord] {
         guard !isClosed else { throw .closed }
         defer { hadNews = share?.hasNews == true }
@@ -78,7 +79,7 @@ extension ClientCore {
         return records
     }
 
-    /// Says what is to become of a record.
+    /// Records an acknowledgement, which the next poll or commit sends.
     ///
     /// - Throws: `notHeld`.
     public mutating func acknowledge(
@@ -88,7 +89,7 @@ extension ClientCore {
         try share?.acknowledge(partition, offset, type)
     }
 
-    /// Sends what was acknowledged; `shareCommitted` with `wish` follows.
+    /// Sends the pending acknowledgements. The result is a `shareCommitted` effect with the operation ID `wish`.
     public mutating func commitShared(wish: UInt64, within limit: Duration, now: Instant) {
         guard share != nil, !isClosed else {
             effects.append(.shareCommitted(wish, []))
@@ -97,7 +98,7 @@ extension ClientCore {
         withShare { share, _, _ in share.commit(wish: wish, within: limit, now: now) }
     }
 
-    /// Gives back what was borrowed and leaves the share group; `left` follows.
+    /// Releases the acquired records and leaves the share group, then emits `left`.
     public mutating func leaveShared(now: Instant) {
         guard share != nil, !isClosed else {
             effects.append(.left)

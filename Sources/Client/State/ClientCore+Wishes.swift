@@ -1,9 +1,9 @@
 public import Model
 
-// What users of a client ask for. Each is followed by `advance`.
+// Operations that the application invokes. The driver calls `advance` after each operation.
 
 extension ClientCore {
-    /// Asks one question; `answered` or `failed` with the returned id follows.
+    /// Queues a single request. The result is an `answered` or `failed` effect with the returned ID.
     public mutating func call(
         _ request: OutgoingRequest, to destination: Destination, within limit: Duration? = nil,
         now: Instant
@@ -20,7 +20,7 @@ extension ClientCore {
         return id
     }
 
-    /// Gives a record to the producer. Its `Delivery` names `token`.
+    /// Appends a record to the producer's buffer. The record's `Delivery` contains `token`.
     public mutating func send(
         _ record: ProducerRecord, token: UInt64, now: Instant, wallTime: Timestamp
     ) throws(ClientError) -> AppendOutcome {
@@ -31,19 +31,19 @@ extension ClientCore {
             ?? .bufferFull
     }
 
-    /// Hurries everything given to the producer so far; `flushed` follows once it is done with.
+    /// Sends all buffered records without lingering, and emits `flushed` when they have completed.
     public mutating func flush() {
         producer?.flush(effects: &effects)
     }
 
-    /// Reads these partitions and no others.
+    /// Replaces the consumer's assignment with these partitions.
     public mutating func assign(
         _ assignment: [(partition: TopicPartition, start: StartPosition)]
     ) {
         consumer?.assign(assignment, metadata: &metadata)
     }
 
-    /// Reads all partitions of these topics without a group, those that come later too.
+    /// Reads all current and future partitions of the subscribed topics without joining a group.
     ///
     /// - Throws: `invalidPattern`, `closed`.
     public mutating func follow(_ subscription: Subscription) throws(ClientError) {
@@ -51,32 +51,33 @@ extension ClientCore {
         consumer?.follow(try SubscribedTopics(subscription), metadata: &metadata)
     }
 
-    /// Goes on elsewhere. False if the partition is not assigned.
+    /// Moves the position in a partition to `start`. Returns false if the partition is not assigned.
     public mutating func seek(_ partition: TopicPartition, to start: StartPosition) -> Bool {
         consumer?.seek(partition, to: start) ?? false
     }
 
-    /// The application has not used what it was handed from these places on: it is handed out again, and not committed.
+    /// Rewinds each partition to the given offset, the first one that the application has not processed. The records
+    /// from that offset onward are returned again and are not committed.
     public mutating func giveBack(from places: [TopicPartition: Offset]) {
         consumer?.giveBack(from: places)
     }
 
-    /// Stops or resumes fetching of a partition. False if it is not assigned.
+    /// Pauses or resumes fetching from a partition. Returns false if the partition is not assigned.
     public mutating func setPaused(_ partition: TopicPartition, _ isPaused: Bool) -> Bool {
         consumer?.setPaused(partition, isPaused) ?? false
     }
 
-    /// The next offset to be handed out, nil if not known yet.
+    /// Returns the offset of the next record to return to the application, or nil if it is not known yet.
     public func position(of partition: TopicPartition) -> Offset? {
         consumer?.position(of: partition)
     }
 
-    /// What has been fetched, about `limit` bytes of it. Throws a partition's failure once what came before it is
-    /// taken; while it lasts, it comes again.
+    /// Removes and returns about `limit` bytes of fetched data. Throws a partition's error once the records that
+    /// precede it have been returned. A persistent error is thrown again after each retry.
     public mutating func take(atMost limit: Int = .max) throws(ClientError) -> [FetchedChunk] {
         guard !isClosed else { throw .closed }
         if let failure = consumer?.takeFailure() {
-            // What else there is, is news again.
+            // Reset the flag so that any remaining records or errors trigger another `recordsReady`.
             hadNews = false
             throw failure
         }
@@ -85,7 +86,7 @@ extension ClientCore {
         return chunks
     }
 
-    /// Fails everything and closes all connections.
+    /// Fails all pending operations and closes all connections.
     public mutating func close(now: Instant) {
         guard !isClosed else { return }
         isClosed = true

@@ -3,12 +3,13 @@ public import Model
 internal import Wire
 internal import WireMessages
 
-/// A whole client without its sockets: connections, metadata, calls, and a producer or consumer on them.
+/// The sans-I/O state machine of a client. It combines connections, metadata, one-off calls, and an optional producer,
+/// consumer or share consumer.
 ///
-/// Events of the world and wishes of the user come in through its methods. After any of them, or several,
-/// `advance` lets every part do what has become possible, `takeEffects` hands out what is to be done, and
-/// `nextDeadline` tells when to come back if nothing happens. It reads no clock and draws chance from a
-/// seed, so the same events in the same order give the same effects.
+/// The driver passes network events and application operations to its methods. After one or more of them, the driver
+/// calls `advance` to run all components, `takeEffects` to get the I/O to perform, and `nextDeadline` to set a timer.
+/// The core reads no clock and uses a seeded random generator, so the same sequence of events always produces the same
+/// effects.
 public struct ClientCore {
     let configuration: ClientConfiguration
     var network: Network
@@ -18,17 +19,17 @@ public struct ClientCore {
     var consumer: ConsumerCore?
     var group: GroupCore?
     var share: ShareCore?
-    /// It is more than a table of calls.
+    /// True if the client has a producer, a consumer or a share consumer.
     private let hasParts: Bool
     private var random: PRNG
     var effects: [ClientEffect] = []
     var callCount: UInt64 = 0
     var hadNews = false
     var isClosed = false
-    /// The wall clock of this turn, for positions that are told by time.
+    /// The wall-clock time of the current loop iteration, used to resolve time-based start positions.
     public var wallTime = Timestamp(0)
 
-    /// - Parameter seed: where chance begins: pauses, partitions of records without a key.
+    /// - Parameter seed: The seed for backoff jitter and for choosing the partitions of records without a key.
     public init(
         _ configuration: ClientConfiguration, producer: ProducerConfiguration? = nil,
         consumer: ConsumerConfiguration? = nil, share: ShareConfiguration? = nil, seed: UInt64
@@ -58,39 +59,39 @@ public struct ClientCore {
         self.random = random
     }
 
-    /// What is to be done, in order; each effect is handed out once.
+    /// Removes and returns the pending effects, in the order in which the driver must perform them.
     public mutating func takeEffects() -> [ClientEffect] {
-        // Their room goes with them: to keep it, there would have to be another as large for those who take them.
+        // The array's storage moves to the caller. Keeping the capacity would require a second allocation of that size.
         defer { effects = [] }
         return effects
     }
 }
 
-// MARK: - The world's events
+// MARK: - Network and timer events
 
 extension ClientCore {
-    /// A connection stands.
+    /// Handles an established connection.
     public mutating func connected(_ id: ConnectionID, now: Instant) {
         network.connected(id, now: now)
     }
 
-    /// Frames came, in order, without their lengths.
+    /// Handles received frames, which are in order and have no length prefix.
     public mutating func received(_ frames: [SharedBytes], on id: ConnectionID, now: Instant) {
         for frame in frames { network.received(frame, on: id, now: now) }
     }
 
-    /// A connection ended or did not come to be.
+    /// Handles a closed connection or a failed connection attempt.
     public mutating func closed(_ id: ConnectionID, because reason: String, now: Instant) {
         network.closed(id, because: reason, now: now)
     }
 
-    /// Does everything that can be done at `now`.
+    /// Runs all components until none can make further progress at `now`.
     public mutating func advance(to now: Instant) {
         guard !isClosed else { return }
         network.wallTime = wallTime
         network.advance(to: now)
-        // One part's answer is another's question: until nothing new comes. Each round needs an event, and
-        // events come of requests that end, so the rounds end.
+        // The result of one component can trigger a request from another, so loop until no events remain. The loop
+        // terminates because each iteration needs an event, and only completed requests produce events.
         repeat {
             handleEvents(now: now)
             calls.advance(
@@ -118,8 +119,8 @@ extension ClientCore {
         hadNews = hasNews
     }
 
-    /// When `advance` is due if no event comes first. `mutating`, like those it asks: else Swift copies each of them
-    /// to be asked.
+    /// Returns the time at which `advance` must run if no event arrives first. This method and those it calls are
+    /// `mutating` only to keep Swift from copying each component for the call.
     public mutating func nextDeadline(now: Instant) -> Instant {
         guard !isClosed else { return .distantFuture }
         var next = min(network.nextDeadline(), calls.nextDeadline(network: network, now: now))
@@ -176,7 +177,7 @@ extension ClientCore {
         producer?.metadataChanged(metadata, now: now, effects: &effects)
     }
 
-    // MARK: Outcomes of requests
+    // MARK: Request results
 
     private mutating func handleEvents(now: Instant) {
         let events = network.events
@@ -236,7 +237,7 @@ extension ClientCore {
         }
     }
 
-    /// No server will say more than that.
+    /// Propagates an authentication failure to all components, because trying another server would not help.
     private mutating func notLetIn(_ error: ClientError) {
         metadata.refused(error)
         producer?.notLetIn(error, effects: &effects)

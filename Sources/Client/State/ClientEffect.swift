@@ -1,42 +1,42 @@
 public import Bytes
 public import Model
 
-/// What the core wants done, in this order.
+/// An action that the driver must perform for `ClientCore`. The driver performs effects in order.
 public enum ClientEffect: Sendable {
-    // To the world.
+    // Network I/O.
     case connect(ConnectionID, ServerAddress)
     case send(ConnectionID, SharedBytes)
     case close(ConnectionID)
-    // To whoever uses the client.
+    // Notifications to the application.
     case answered(CallID, CallAnswer)
     case failed(CallID, ClientError)
     case delivered(Delivery)
-    /// The producer's buffer has room again, after it had none.
+    /// The producer's buffer was full and now has free space.
     case bufferHasRoom
     /// Everything given to the producer before a flush has been delivered or has failed.
     case flushed
-    /// The consumer has records, or a failure, for whoever polls.
+    /// The consumer has records or an error for the next poll.
     case recordsReady
-    /// The partitions of the consumer's group moved.
+    /// The consumer's group produced a rebalance event.
     case rebalanced(RebalanceEvent)
-    /// What became of the commit with this number.
+    /// The offset commit with this operation ID completed. The error is nil on success.
     case committed(UInt64, ClientError?)
-    /// The answer to the question with this number; partitions without a committed offset are absent.
+    /// The offset fetch with this operation ID completed. Partitions without a committed offset are omitted.
     case committedOffsets(UInt64, Result<[TopicPartition: CommittedOffset], ClientError>)
-    /// What became of acknowledgements of a share consumer.
+    /// A share consumer's acknowledgements for one partition completed.
     case acknowledged(AcknowledgementOutcome)
-    /// The same of all that a commit with this number sent.
+    /// The share commit with this operation ID completed, with the results of all its acknowledgements.
     case shareCommitted(UInt64, [AcknowledgementOutcome])
     /// The consumer has left its group.
     case left
 }
 
-/// The answer to a call.
+/// The response to a call.
 public struct CallAnswer: Sendable {
     public let version: Int16
     public let body: SharedBytes
-    /// Who answered, `.none` if that is not known.
+    /// The node that responded, or `.none` if its ID is unknown.
     public let node: BrokerID
-    /// An attempt before had no answer, and may have been served.
+    /// True if an earlier attempt received no response. The server may have processed that attempt.
     public let isRepeated: Bool
 }

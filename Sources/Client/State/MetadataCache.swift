@@ -2,24 +2,24 @@ public import Model
 internal import Wire
 internal import WireMessages
 
-/// What a client knows of one partition.
+/// The client's cached metadata for one partition.
 public struct PartitionView: Hashable, Sendable {
     public let partition: Int32
     /// `.none` while there is no leader.
     public var leader: BrokerID
-    /// `.none` if the server does not tell.
+    /// The leader epoch, or `.none` if the server did not report it.
     public var leaderEpoch: LeaderEpoch
     public let replicas: [BrokerID]
     public let inSync: [BrokerID]
 }
 
-/// What a client knows of one topic.
+/// The client's cached metadata for one topic.
 public struct TopicView: Hashable, Sendable {
     public let name: Identifier
-    /// `.zero` if the server does not tell.
+    /// The topic ID, or `.zero` if the server did not report it.
     public let id: TopicID
     public let isInternal: Bool
-    /// By number, without gaps.
+    /// The partitions, indexed by partition number.
     public var partitions: [PartitionView]
 
     /// Partitions with a leader.
@@ -28,25 +28,26 @@ public struct TopicView: Hashable, Sendable {
     }
 }
 
-/// The layout of the cluster as far as this client needs it, and when to ask for it again.
+/// The client's cache of cluster metadata and its refresh schedule. It corresponds to `Metadata` in Kafka's Java
+/// client.
 ///
-/// A refresh is due when somebody found the layout wrong (`requestUpdate`), when topics are wanted that are
-/// not known, and when the layout is old. Only one question is out at a time; after a failure, or an answer
-/// that did not help, the next one waits for its backoff.
+/// A refresh is due when a component reports stale metadata (`requestUpdate`), when a topic in use is missing, or when
+/// the metadata reaches its maximum age. The cache tracks one request at a time. After a failure or an incomplete
+/// response, the next request waits for a backoff.
 struct MetadataCache: Sendable {
     private(set) var clusterID: String?
-    /// Who takes what only the controller may do; any broker stands in for it (KIP-590).
+    /// The node to which controller requests are sent. Any broker can forward them to the controller (KIP-590).
     private(set) var controllerID: BrokerID = .none
     private(set) var nodes: [(id: BrokerID, address: ServerAddress)] = []
-    /// Where nodes stand, of those that tell.
+    /// The rack of each node that reports one.
     private(set) var racks: [BrokerID: Identifier] = [:]
     private(set) var topics: [Identifier: TopicView] = [:]
     private(set) var names: [TopicID: Identifier] = [:]
-    /// Why a wanted topic is not known, as the last answer told.
+    /// The error code of each requested topic that the last response could not describe.
     private(set) var topicErrors: [Identifier: ErrorCode] = [:]
-    /// The first wanted topic that is refused for good, as one that this client may not know.
+    /// The first topic in use that has a non-retriable error, such as an authorization failure.
     private(set) var refusedTopic: Identifier?
-    /// Why the last question was refused, if it was.
+    /// The error with which the last metadata request was rejected, if any.
     private(set) var refusal: ClientError?
     /// Topics this client uses.
     private var wanted: Set<Identifier> = []
@@ -55,7 +56,7 @@ struct MetadataCache: Sendable {
     private let patience: Duration
     private let backoff: Backoff
     var createsTopics = false
-    /// Whether the client wants to know all topics there are.
+    /// True if the client requests metadata for all topics.
     var wantsAll = false {
         didSet {
             if wantsAll, !oldValue {
@@ -64,15 +65,15 @@ struct MetadataCache: Sendable {
             }
         }
     }
-    /// Whether an answer to a question for all topics has come.
+    /// True once a response to a request for all topics has arrived.
     private(set) var isAllKnown = false
     private var isAllAsked = false
 
     private enum Refresh: Hashable, Sendable {
-        /// Fresh until then.
+        /// The metadata is fresh until the given time.
         case idle(until: Instant)
         case due(notBefore: Instant)
-        /// Asked at that time; asked again, of somebody else, when patience is over.
+        /// A request has been in flight since the given time. After `patience`, it is resent to another server.
         case underWay(isStale: Bool, since: Instant)
     }
     private var refresh: Refresh = .due(notBefore: .zero)
@@ -82,13 +83,13 @@ struct MetadataCache: Sendable {
         endpointType = configuration.endpointType
         maxAge = configuration.metadataMaxAge
         patience = configuration.patience
-        // Not the longest pause there is: what is asked most urgently is who leads after a failure, and an
+        // Cap the backoff below `retryBackoffMax`. The most urgent refresh finds the new leader after a failure, and an
         // election takes well under a second.
         let longest = min(configuration.retryBackoff * 2, configuration.retryBackoffMax)
         backoff = Backoff(first: configuration.retryBackoff, most: longest)
     }
 
-    /// Whether an answer has come.
+    /// True once a metadata response has arrived.
     var isKnown: Bool { clusterID != nil || !nodes.isEmpty }
 
     func partition(_ partition: TopicPartition) -> PartitionView? {
@@ -96,21 +97,21 @@ struct MetadataCache: Sendable {
         return topic.view(of: partition.partition)
     }
 
-    // MARK: When to ask
+    // MARK: Refresh scheduling
 
-    /// The topic is used from now on.
+    /// Adds a topic to the set in use, and requests a refresh if its metadata is missing.
     mutating func want(_ topic: Identifier) {
         guard wanted.insert(topic).inserted, topics[topic] == nil else { return }
         requestUpdate()
     }
 
-    /// The topic is not used any more.
+    /// Removes a topic from the set in use.
     mutating func forget(_ topic: Identifier) {
         wanted.remove(topic)
         if refusedTopic == topic { findRefused() }
     }
 
-    /// Why a topic is not served, if waiting does not help; a broker's own fault may pass.
+    /// Returns the topic's error code if it is not retriable. `UNKNOWN_SERVER_ERROR` counts as transient here.
     func refusal(of topic: Identifier) -> ErrorCode? {
         guard let code = topicErrors[topic], Self.isFinal(code) else { return nil }
         return code
@@ -125,7 +126,7 @@ struct MetadataCache: Sendable {
             .min()
     }
 
-    /// The layout was found wrong.
+    /// Marks the metadata as stale and schedules a refresh.
     mutating func requestUpdate() {
         switch refresh {
         case .idle: refresh = .due(notBefore: fruitless == 0 ? .zero : lastFailurePause)
@@ -135,16 +136,16 @@ struct MetadataCache: Sendable {
     }
     private var lastFailurePause: Instant = .zero
 
-    /// A node or a topic is wanted that is not named. If the last answer has just come without it, the next one waits a
-    /// while: it may be missing for long.
+    /// Schedules a refresh because a needed node or topic is missing. The refresh backs off if a response has just
+    /// arrived, because the node or topic may stay missing for a long time.
     mutating func requestMissing() {
         if case .idle = refresh { refresh = .due(notBefore: lastFailurePause) }
     }
 
-    /// Whether a question should be asked now.
+    /// Returns true if a metadata request should be sent now.
     func isRefreshDue(now: Instant) -> Bool { now >= nextRefresh }
 
-    /// When the next question is due.
+    /// The time at which the next metadata request is due.
     var nextRefresh: Instant {
         switch refresh {
         case .idle(let until): until
@@ -153,7 +154,7 @@ struct MetadataCache: Sendable {
         }
     }
 
-    /// The question, from the moment it is asked.
+    /// Builds the next metadata request and marks it as in flight.
     mutating func ask(now: Instant) -> OutgoingRequest {
         refresh = .underWay(isStale: false, since: now)
         switch endpointType {
@@ -176,15 +177,15 @@ struct MetadataCache: Sendable {
                 return topic
             }
             request.allowAutoTopicCreation = createsTopics
-            // Version 4 is the first in which a client can ask not to make topics.
+            // Version 4 is the first in which a client can disable automatic topic creation.
             return OutgoingRequest(request, versions: 4...MetadataRequest.validVersions.upperBound)
         }
     }
 
-    /// Nobody will answer, whoever is asked.
+    /// Records an error that every server would return, such as an authentication failure.
     mutating func refused(_ error: ClientError) { refusal = error }
 
-    /// No answer came.
+    /// Schedules a retry with backoff after a failed metadata request.
     mutating func askFailed(now: Instant, random: inout PRNG) {
         fruitless += 1
         let next = now + backoff.pause(after: fruitless, using: &random)
@@ -193,10 +194,10 @@ struct MetadataCache: Sendable {
     }
 }
 
-// MARK: - Answers
+// MARK: - Responses
 
 extension MetadataCache {
-    /// Takes an answer over. Returns false if it asks to begin at the configured servers again.
+    /// Applies a Metadata response. Returns false if the server requires the client to rebootstrap.
     mutating func received(
         _ answer: MetadataResponse, now: Instant, random: inout PRNG
     ) -> Bool {
@@ -221,7 +222,7 @@ extension MetadataCache {
         return true
     }
 
-    /// Topics that an answer for all topics does not name are gone.
+    /// Removes the topics that are missing from a response for all topics.
     private mutating func forgetAbsent(_ answer: MetadataResponse) {
         isAllKnown = true
         let present = Set(answer.topics.compactMap(\.name))
@@ -231,7 +232,7 @@ extension MetadataCache {
         }
     }
 
-    /// The controllers' form of the same.
+    /// Applies a DescribeCluster response, which replaces Metadata when the client is bootstrapped from controllers.
     mutating func received(
         _ answer: DescribeClusterResponse, now: Instant, random: inout PRNG
     ) {
@@ -255,7 +256,7 @@ extension MetadataCache {
         nodes.sort { $0.id < $1.id }
     }
 
-    /// Returns whether nothing is left to ask about the topic.
+    /// Applies one topic's metadata. Returns false if the topic needs another refresh.
     private mutating func take(
         _ answer: MetadataResponse.MetadataResponseTopic, named name: Identifier
     ) -> Bool {
@@ -268,7 +269,7 @@ extension MetadataCache {
         let id = TopicID(answer.topicID)
         var partitions: [PartitionView] = []
         for entry in answer.partitions.sorted(by: { $0.partitionIndex < $1.partitionIndex }) {
-            // A gap would make positions and numbers differ; no server sends one.
+            // The array is indexed by partition number, so reject a list with gaps. No server sends one.
             guard entry.partitionIndex == Int32(partitions.count) else { return false }
             let hasLeader = entry.errorCode == .none && entry.leaderID >= 0
             partitions.append(
@@ -287,7 +288,7 @@ extension MetadataCache {
         return partitions.allSatisfy { $0.leader != .none }
     }
 
-    /// An answer from a server that is behind does not undo what is known of a newer leadership (KIP-320).
+    /// Keeps cached leaders with a newer epoch, so that a response from a lagging server cannot revert them (KIP-320).
     private func keepNewer(_ partitions: inout [PartitionView], than known: TopicView) {
         for index in partitions.indices where index < known.partitions.count {
             let before = known.partitions[index]
@@ -318,7 +319,7 @@ extension MetadataCache {
         refresh = .idle(until: now + maxAge)
     }
 
-    /// A leader told who follows it (KIP-951). Returns whether that was news.
+    /// Applies a new leader reported in a Produce or Fetch response (KIP-951). Returns true if the cache changed.
     mutating func leaderChanged(
         of partition: TopicPartition, to leader: BrokerID, epoch: LeaderEpoch
     ) -> Bool {
@@ -331,7 +332,7 @@ extension MetadataCache {
         return true
     }
 
-    /// Nodes that an answer named beside the news of their leadership (KIP-951).
+    /// Adds or updates a node endpoint that a response included with a leader change (KIP-951).
     mutating func learned(_ id: BrokerID, at address: ServerAddress) {
         if let index = nodes.firstIndex(where: { $0.id == id }) {
             nodes[index].address = address
@@ -343,7 +344,7 @@ extension MetadataCache {
 }
 
 extension TopicView {
-    /// What is known of partition `number`.
+    /// Returns the metadata of partition `number`, or nil if the topic has no such partition.
     func view(of number: Int32) -> PartitionView? {
         guard number >= 0, Int(number) < partitions.count else { return nil }
         return partitions[Int(number)]

@@ -1,5 +1,5 @@
 extension Settings {
-    /// What can be set on a group.
+    /// The per-group settings.
     static let groupTable: [Setting] = [
         .int(
             "consumer.assignment.interval.ms", 1000, valid: .atLeast(0),

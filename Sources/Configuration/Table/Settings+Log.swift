@@ -1,5 +1,5 @@
 extension Settings {
-    /// Log storage: defaults of the topic settings, and what is the broker's own.
+    /// The log storage settings: the defaults for topic settings, and broker-only settings.
     static let log: [Setting] = [
         .className(
             "alter.config.policy.class.name", nil,

@@ -1,5 +1,5 @@
 extension Settings {
-    /// The server in general.
+    /// General server settings.
     static let server: [Setting] = [
         .string(
             "authorizer.class.name", "",

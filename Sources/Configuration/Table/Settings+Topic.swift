@@ -1,5 +1,5 @@
 extension Settings {
-    /// What can be set on a topic.
+    /// The per-topic settings.
     static let topicTable: [Setting] = [
         .list(
             "cleanup.policy", "delete", valid: .listOf(["compact", "delete"], mayBeEmpty: true),

@@ -1,22 +1,22 @@
 internal import Model
 
-/// A member as an assignor sees it.
+/// The assignor's input for one member.
 struct AssignableMember: Equatable, Sendable {
     let id: Identifier
     let instanceID: Identifier?
     let rack: Identifier?
-    /// Ids of the topics it subscribes to.
+    /// The IDs of the topics that the member subscribes to.
     let topics: Set<TopicID>
-    /// What it was to have until now.
+    /// The member's previous target assignment.
     let current: PartitionSet
 }
 
-/// A topic as an assignor sees it.
+/// The assignor's input for one topic.
 struct AssignableTopic: Equatable, Sendable {
     let id: TopicID
     let name: Identifier
     let partitionCount: Int32
-    /// The racks that hold a replica, by partition; empty where racks are not told.
+    /// The racks that host a replica, indexed by partition. Empty if no broker has a rack.
     let racks: [Set<Identifier>]
 
     func isIn(_ rack: Identifier?, _ partition: Int32) -> Bool {
@@ -25,14 +25,14 @@ struct AssignableTopic: Equatable, Sendable {
     }
 }
 
-/// Shares the partitions of topics out among members: a pure function, the same on every broker.
+/// A server-side partition assignor. Each is a pure function and gives the same result on every broker.
 enum ConsumerAssignor: String, Sendable {
-    /// As even as can be, moving as little as can be.
+    /// Balances partitions as evenly as possible while moving as few as possible.
     case uniform
-    /// Neighbouring partitions of each topic, the same ones of topics that are consumed together.
+    /// Assigns ranges of each topic's partitions, and the same partition numbers of topics that are consumed together.
     case range
 
-    /// What each member is to have. Members are sorted by id, topics by name.
+    /// Returns each member's target assignment. `members` must be sorted by ID and `topics` by name.
     func assign(
         _ members: [AssignableMember], _ topics: [AssignableTopic]
     ) -> [Identifier: PartitionSet] {
@@ -47,7 +47,7 @@ enum ConsumerAssignor: String, Sendable {
     ) -> [Identifier: PartitionSet] {
         var result: [Identifier: PartitionSet] = [:]
         for member in members { result[member.id] = PartitionSet() }
-        // Static members keep their place in the row, whatever ids they are given.
+        // Sort by instance ID so that static members keep their position when their member IDs change.
         let row = members.sorted {
             ($0.instanceID ?? $0.id, $0.id) < ($1.instanceID ?? $1.id, $1.id)
         }
@@ -72,9 +72,10 @@ enum ConsumerAssignor: String, Sendable {
         return result
     }
 
-    /// Who takes of topics, and how many partitions these have: what is alike in both is split alike, near or not.
+    /// A set of subscribers and a partition count. Topics that agree on both are split identically, which takes
+    /// priority over rack locality.
     private struct Audience: Hashable {
-        /// Places in the row of members.
+        /// The subscribers' indices in the sorted member list.
         let takers: [Int]
         let count: Int32
     }

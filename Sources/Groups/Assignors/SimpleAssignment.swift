@@ -1,18 +1,19 @@
 internal import Metadata
 internal import Model
 
-/// The `simple` assignor of share groups (KIP-932), where several members may have the same partition.
+/// The `simple` assignor of share groups (KIP-932), which may assign a partition to several members. Kafka's equivalent
+/// is `SimpleAssignor`.
 ///
-/// Partitions to which the same members subscribe are shared out together. Each is given to as many members as it takes
-/// for everybody to have one; members have the same number of them, give or take one, and keep what they have as far as
-/// that allows.
+/// Partitions with the same subscribers are assigned together. Each partition goes to as many members as needed for
+/// every member to get at least one. Members' partition counts differ by at most one, and members keep their current
+/// partitions where that balance allows.
 struct SimpleAssignment {
-    /// What each member is to have, in the order of the members.
+    /// The target assignment of each member, in the order of the input members.
     private(set) var result: [PartitionSet]
 
     /// - Parameters:
-    ///   - members: sorted by id, so that the same is made of the same on every broker.
-    ///   - assignable: what may be assigned.
+    ///   - members: The members, sorted by ID so that the result is deterministic.
+    ///   - assignable: The partitions to assign.
     init(_ members: [AssignableMember], _ assignable: PartitionSet) {
         var audiences: [[Int]: [PartitionKey]] = [:]
         for topic in assignable.inOrder {
@@ -35,16 +36,16 @@ struct SimpleAssignment {
     }
 }
 
-/// Members that subscribe to the same partitions.
+/// The assignment state for a set of members that subscribe to the same partitions.
 private struct Audience {
     private let partitions: [PartitionKey]
-    /// What each member has.
+    /// The partitions assigned to each member.
     private var held: [Set<PartitionKey>]
-    /// How many have each partition.
+    /// The number of members that each partition is assigned to.
     private var holders: [PartitionKey: Int] = [:]
-    /// How many are to have each partition.
+    /// The desired number of members per partition.
     private let sharing: Int
-    /// How many partitions each member is to have.
+    /// The desired number of partitions for each member.
     private let quotas: [Int]
 
     init(_ current: [PartitionSet], _ partitions: [PartitionKey]) {
@@ -57,7 +58,7 @@ private struct Audience {
         for partition in held.joined() { holders[partition, default: 0] += 1 }
     }
 
-    /// As even as can be; what is left over goes to those who have most, so that they need not give it up.
+    /// Divides `total` evenly. The remainder goes to the members that have the most partitions, to minimize movement.
     private static func quotas(of counts: [Int], total: Int) -> [Int] {
         let least = total / counts.count
         var quotas = Array(repeating: least, count: counts.count)
@@ -67,7 +68,7 @@ private struct Audience {
     }
 
     mutating func split() -> [Set<PartitionKey>] {
-        // Whoever has too much gives up first what too many have.
+        // Members over their quota first lose the partitions that have too many members.
         takeBack { $0.isOverfull($1) && $0.isOvershared($2) }
         takeBack { audience, member, _ in audience.isOverfull(member) }
         takeBack { audience, _, partition in audience.isOvershared(partition) }
@@ -90,8 +91,8 @@ private struct Audience {
         }
     }
 
-    /// Gives each partition to as many members as it lacks, one after the other. It may find too few that do not have
-    /// it yet, but never nobody.
+    /// Assigns each partition round-robin to members below their quota until it has `sharing` members. A partition may
+    /// end up with fewer members, but always has at least one.
     private mutating func fill() {
         var row = held.indices.filter { held[$0].count < quotas[$0] }
         var place = 0

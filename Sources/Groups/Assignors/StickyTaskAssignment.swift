@@ -1,21 +1,22 @@
 internal import Model
 
-/// A member of a streams group as an assignor sees it.
+/// The assignor's input for one member (stream thread) of a streams group.
 struct AssignableThread: Equatable, Sendable {
     let id: Identifier
     let processID: Identifier
     let tags: [Identifier: Identifier]
-    /// What it was to have until now.
+    /// The member's previous target assignment.
     let current: StreamsTasks
 }
 
-/// The `sticky` assignor of streams groups: as even as can be, moving as little as can be.
+/// The `sticky` assignor of streams groups. It balances tasks evenly while moving as few as possible. Kafka's
+/// equivalent is `StickyTaskAssignor`.
 ///
-/// Active tasks come first, those with state before those without, so that both are spread evenly: each member keeps
-/// what it had up to its share; then tasks go to members that have a copy of their state, and what is left to whoever
-/// has least. Then come the standbys, likewise, but never to a process that has the task already: it would have one
-/// copy of the state still. With tags (`rack.aware.assignment.tags`) standbys go first of all where these differ from
-/// those of the processes that have the task.
+/// Active tasks are assigned first, stateful before stateless, so that both kinds are spread evenly. Each member keeps
+/// its previous tasks up to its quota. Other tasks go to members that have a copy of their state, and the rest go to
+/// the least loaded member. Standby tasks are assigned in the same way, but never to a process that already has the
+/// task, because that would add no copy of the state. With `rack.aware.assignment.tags`, standbys go first to processes
+/// whose tag values differ from those of the processes that already have the task.
 struct StickyTaskAssignment {
     /// The threads of one process.
     private struct Process {
@@ -28,17 +29,17 @@ struct StickyTaskAssignment {
 
     private let members: [AssignableThread]
     private var processes: [Process] = []
-    /// The process of each member.
+    /// The index in `processes` of each member's process.
     private var home: [Int] = []
     private var given: [StreamsTasks]
     private var counts: [Int]
     private var owners: [TaskID: Int] = [:]
-    /// The processes that have each task now.
+    /// The processes that each task has been assigned to so far.
     private var places: [TaskID: [Int]] = [:]
-    /// Who had a copy of a task's state.
+    /// The members that previously had each task as a standby or warm-up task.
     private var copies: [TaskID: [Int]] = [:]
 
-    /// - Parameter members: in the order of their ids.
+    /// - Parameter members: The members, sorted by ID.
     init(_ members: [AssignableThread]) {
         self.members = members
         given = Array(repeating: StreamsTasks(), count: members.count)
@@ -59,11 +60,11 @@ struct StickyTaskAssignment {
         }
     }
 
-    /// What each member is to have.
+    /// Returns each member's target assignment.
     ///
     /// - Parameters:
-    ///   - standbyCount: copies of the state of each task that has one, as far as there are processes.
-    ///   - tags: by which the copies are spread.
+    ///   - standbyCount: The number of standbys per stateful task, limited by the number of other processes.
+    ///   - tags: The client tag keys across which standbys are spread.
     consuming func result(
         _ parts: [TopologyPlan.Part], standbyCount: Int = 0, tags: [Identifier] = []
     ) -> [Identifier: StreamsTasks] {
@@ -77,7 +78,7 @@ struct StickyTaskAssignment {
         return Dictionary(uniqueKeysWithValues: zip(members.map(\.id), given))
     }
 
-    /// Same partitions of different parts are neighbours, as they read the same topics, mostly.
+    /// Lists tasks by partition, then subtopology. Tasks with the same partition usually read the same topics.
     private static func tasks(of parts: [TopologyPlan.Part]) -> [TaskID] {
         parts.flatMap { part in (0..<part.taskCount).map { TaskID(part.id, $0) } }
             .sorted { ($0.partition, $0.subtopology) < ($1.partition, $1.subtopology) }
@@ -85,12 +86,12 @@ struct StickyTaskAssignment {
 
     // MARK: Active tasks
 
-    /// Shares of equal size: some members may have one task more than the others.
+    /// An even limit on tasks per member. The remainder lets some members have one task more.
     private struct Quota {
         private let least: Int
         private var extra: Int
 
-        /// - Parameter counts: what the members have already.
+        /// - Parameter counts: The number of tasks already assigned to each member.
         init(_ total: Int, among counts: [Int]) {
             least = total / counts.count
             extra = total % counts.count
@@ -170,7 +171,8 @@ struct StickyTaskAssignment {
         }
     }
 
-    /// The processes that do not have a task; with tags those of them that are most unlike the ones that have it.
+    /// Returns the processes that do not have the task. With tags, returns only those that share the fewest tag values
+    /// with the processes that have it.
     private func freePlaces(for task: TaskID, _ tags: [Identifier]) -> [Int] {
         let taken = places[task] ?? []
         let free = processes.indices.filter { !taken.contains($0) }

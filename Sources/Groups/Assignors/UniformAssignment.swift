@@ -1,13 +1,13 @@
 internal import Model
 
-/// The `uniform` assignor at work.
+/// One run of the `uniform` assignor. Kafka's equivalent is `UniformAssignor`.
 ///
-/// Three steps. *Keep*: each member keeps what it had and may still have, up to its share, unless it is far from it
-/// and another is near (KIP-1101: members and replicas may have changed their racks). *Fill*: what is left goes to
-/// members whose rack holds a replica, as far as an even share allows; what is left then stays where it was, as far
-/// as that allows, or goes to the member with the least among those who subscribe. *Level*: while a member has two
-/// partitions more than another that could take one of them, one moves. Without different subscriptions the first two
-/// steps end in balance.
+/// 1. *Keep*: Each member keeps its subscribed partitions up to its quota, except those that have no replica in its
+/// rack but do have one in another subscriber's rack (KIP-1101: member and replica racks can change).
+/// 2. *Fill*: Unassigned partitions go to members in the same rack as a replica, as far as balance allows. The rest
+/// return to their previous owner if balance allows, or go to the subscriber with the fewest partitions.
+/// 3. *Level*: While a member has at least two partitions more than another subscriber of one of its topics, one
+/// partition moves. If all subscriptions are equal, the first two steps already give a balanced result.
 struct UniformAssignment {
     private let members: [AssignableMember]
     private let topics: [AssignableTopic]
@@ -33,7 +33,7 @@ struct UniformAssignment {
         isAlike = members.allSatisfy { $0.topics == members[0].topics }
     }
 
-    /// What each member is to have.
+    /// Returns each member's target assignment.
     consuming func result() -> [Identifier: PartitionSet] {
         guard !members.isEmpty else { return [:] }
         fill(keep())
@@ -43,7 +43,7 @@ struct UniformAssignment {
         return result
     }
 
-    /// Members keep what they may; returns what nobody has.
+    /// Lets members keep their eligible partitions, and returns the partitions that remain unassigned.
     private mutating func keep() -> [(topic: AssignableTopic, partition: Int32)] {
         var kept: [PartitionKey: Int] = [:]
         let quotas = quotas()
@@ -75,7 +75,7 @@ struct UniformAssignment {
         return left
     }
 
-    /// Whether a partition is as near to a member as to any other that subscribes.
+    /// Returns false if the partition has no replica in the member's rack but has one in another subscriber's rack.
     private func isWellPlaced(
         _ topic: AssignableTopic, _ partition: Int32, _ member: AssignableMember
     ) -> Bool {
@@ -86,7 +86,7 @@ struct UniformAssignment {
         return near.contains(rack) || near.isDisjoint(with: racks[topic.id] ?? [])
     }
 
-    /// Who had each of the partitions that are left.
+    /// Returns the index of the previous owner of each unassigned partition, if that member still subscribes.
     private func former(
         of left: [(topic: AssignableTopic, partition: Int32)]
     ) -> [PartitionKey: Int] {
@@ -101,8 +101,8 @@ struct UniformAssignment {
         return former
     }
 
-    /// How much each member may keep. Where all subscribe alike that is its fair share; one more is for those who
-    /// have most already, so that least moves.
+    /// Returns how many partitions each member may keep. With equal subscriptions this is an even share, and the
+    /// remainder goes to the members that have the most partitions, to minimize movement. Otherwise it is unlimited.
     private func quotas() -> [Int] {
         guard isAlike else { return Array(repeating: .max, count: members.count) }
         let total = topics.filter { members[0].topics.contains($0.id) }
@@ -120,7 +120,7 @@ struct UniformAssignment {
     private mutating func fill(_ left: [(topic: AssignableTopic, partition: Int32)]) {
         var additions = Array(
             repeating: [TopicID: [Int32]](), count: members.count)
-        // Topics that few may take come first: what many may take evens the rest out.
+        // Assign topics with few subscribers first, so that topics with many subscribers can even out the counts.
         let order = left.indices.sorted {
             let (a, b) = (
                 takers[left[$0].topic.id]?.count ?? 0, takers[left[$1].topic.id]?.count ?? 0
@@ -163,8 +163,8 @@ struct UniformAssignment {
         takers.min { counts[$0] < counts[$1] }
     }
 
-    /// Moves partitions from who has more to who has two less. Each move makes the counts' squares smaller, so it
-    /// ends.
+    /// Moves partitions to members that have at least two fewer than the current owner. Each move reduces the sum of
+    /// the squared counts, so the loop terminates.
     private mutating func level() {
         var hasMoved = true
         while hasMoved {

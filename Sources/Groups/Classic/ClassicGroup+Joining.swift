@@ -1,13 +1,13 @@
 internal import Coordination
 internal import Model
 
-/// How members come in.
+/// JoinGroup handling.
 extension ClassicGroup {
-    /// How long a member that does not know its id yet may wait for the end of a join phase: it cannot send
-    /// heartbeats, and a client that has given up would stay for ever.
+    /// The maximum time that a new member may wait for the join phase to end. A new member cannot send heartbeats, so
+    /// without this limit a client that has given up would never be removed.
     static let newMemberMax = Duration.minutes(5)
 
-    /// Somebody wants to join, or to join again.
+    /// Handles a JoinGroup request from a new, pending or existing member.
     mutating func join(_ request: JoinRequest, _ ticket: Ticket, _ turn: inout Turn) {
         defer { assertInvariants() }
         guard hasRoom(for: request.memberID, limit: turn.settings.sizeMax) else {
@@ -49,14 +49,14 @@ extension ClassicGroup {
             admit(fresh, request, ticket, &turn)
             return
         }
-        // KIP-394: who does not come back with the id leaves no ghost.
+        // KIP-394: the client only becomes a member if it rejoins with this ID, so abandoned joins leave no member.
         let due = turn.now + request.session
         pendingJoins[fresh] = due
         turn.wake(.pending(group: id, member: fresh), at: due)
         turn.reply(ticket, .joined(.failure(.memberIdRequired, fresh)))
     }
 
-    /// A new member comes in, and the others are to join again.
+    /// Adds a new member and triggers a rebalance.
     private mutating func admit(
         _ memberID: Identifier, _ request: JoinRequest, _ ticket: Ticket, _ turn: inout Turn
     ) {
@@ -87,7 +87,7 @@ extension ClassicGroup {
             update(request, ticket, &turn)
             rebalance(because: .memberRejoined, member.id, &turn)
         case .completing where isSame:
-            // The answer was lost: it is given again.
+            // The member probably missed the JoinGroup response, so send it again.
             turn.reply(ticket, .joined(answer(to: member)))
         case .stable where isSame && leader != member.id:
             turn.reply(ticket, .joined(answer(to: member, isStable: true)))
@@ -98,12 +98,12 @@ extension ClassicGroup {
         }
     }
 
-    /// What a member says anew, and that it waits again.
+    /// Updates a rejoining member's protocols and timeouts, and holds its request until the join phase ends.
     private mutating func update(
         _ request: JoinRequest, _ ticket: Ticket, _ turn: inout Turn
     ) {
         guard let member = members[request.memberID] else { return }
-        // A member that asks twice has given up the first request.
+        // A new request supersedes any request of this member that is still waiting.
         answer(member, .rebalanceInProgress, &turn)
         count(member.protocols, by: -1)
         count(request.protocols, by: 1)
@@ -114,7 +114,7 @@ extension ClassicGroup {
         awaitingJoin += 1
     }
 
-    /// What a member learns of the generation that it belongs to.
+    /// Builds the member's JoinGroup response for the current generation.
     func answer(to member: ClassicMember, isStable: Bool = false) -> JoinReply {
         var reply = JoinReply()
         reply.generation = generation
@@ -136,7 +136,7 @@ extension ClassicGroup {
 
     // MARK: Static members
 
-    /// A static member has begun anew: it gets another id and keeps its place (KIP-345).
+    /// Replaces a restarted static member. It gets a new member ID and keeps its assignment (KIP-345).
     private mutating func replace(
         _ known: Identifier, by fresh: Identifier, _ request: JoinRequest, _ ticket: Ticket,
         _ turn: inout Turn
@@ -175,7 +175,8 @@ extension ClassicGroup {
                 reply.members = membersForLeader
                 reply.skipsAssignment = true
             } else {
-                // Such a client would share out what it must not: it is told of a leader that is gone.
+                // A client without KIP-814 would compute a new assignment. Report its old ID as the leader so that it
+                // acts as a follower.
                 reply.leader = oldLeader
             }
         }

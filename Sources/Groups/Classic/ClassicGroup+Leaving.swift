@@ -1,16 +1,16 @@
 internal import Coordination
 internal import Model
 
-/// How members stay, and how they go.
+/// Heartbeats, session timeouts and LeaveGroup handling.
 extension ClassicGroup {
-    /// A heartbeat: the member's session begins anew. Returns what it is told.
+    /// Validates a heartbeat and renews the member's session. Returns the error code for the response.
     mutating func heartbeat(_ claim: MemberClaim, _ turn: inout Turn) -> ErrorCode {
         if let fault = faultOfCurrent(claim) { return fault }
         heard(from: claim.memberID, &turn)
         return phase.isPreparing ? .rebalanceInProgress : .none
     }
 
-    /// A member's session may be over.
+    /// Handles a session timer. Removes the member if its session has expired, or reschedules the timer if renewed.
     mutating func sessionTimedOut(_ memberID: Identifier, at due: Instant, _ turn: inout Turn) {
         guard let member = members[memberID], member.queuedAt == due else { return }
         members[memberID]?.queuedAt = .distantFuture
@@ -19,15 +19,15 @@ extension ClassicGroup {
             turn.wake(.session(group: id, member: memberID), at: member.deadline)
             return
         }
-        // Whoever waits for us cannot be blamed for its silence; its session begins with our answer. A new
-        // member is the exception: it may wait for its limit only.
+        // A member that is waiting for a response does not expire; its session restarts with that response. A new
+        // member is the exception and expires after `newMemberMax`.
         guard member.wait == .nothing || member.isNew else { return }
         remove(memberID, &turn)
         afterRemoval(.sessionExpired, memberID, &turn)
         assertInvariants()
     }
 
-    /// Somebody was given a member id and has not come back with it.
+    /// Removes a pending member that did not rejoin with its assigned ID in time.
     mutating func pendingTimedOut(_ memberID: Identifier, _ turn: inout Turn) {
         guard let due = pendingJoins[memberID], due <= turn.now else { return }
         pendingJoins[memberID] = nil
@@ -35,14 +35,14 @@ extension ClassicGroup {
         assertInvariants()
     }
 
-    /// Members leave, or are removed by hand. Returns a code for each.
+    /// Removes members at their own or an admin client's request. Returns an error code for each.
     mutating func leave(_ leaving: [LeaveRequest], _ turn: inout Turn) -> [ErrorCode] {
         defer { assertInvariants() }
         var gone: (id: Identifier, reason: String?)?
         var codes: [ErrorCode] = []
         for request in leaving {
             if request.memberID.isEmpty {
-                // An operator who knows the instance only.
+                // An admin client may identify the member by instance ID alone.
                 guard let instance = request.instanceID, let known = staticMembers[instance] else {
                     codes.append(.unknownMemberId)
                     continue

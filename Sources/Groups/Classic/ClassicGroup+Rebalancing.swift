@@ -3,21 +3,20 @@ internal import Coordination
 internal import InternalRecords
 internal import Model
 
-/// How a generation ends and the next begins.
+/// The join and sync phases of a rebalance.
 extension ClassicGroup {
     /// The shortest interval at which an expired join phase is checked again. A rebalance timeout of 0 is valid, and
     /// would otherwise keep the event loop busy until the sessions expire.
     static let joinRetryMin = Duration.milliseconds(100)
 
-    /// Something happened that the members must meet for; in a join phase that goes on it may be the last
-    /// thing that was waited for.
+    /// Starts a rebalance. If a join phase is already in progress, completes it when all members have now joined.
     mutating func rebalance(
         because cause: Rebalance.Cause, _ memberID: Identifier, _ turn: inout Turn
     ) {
         switch phase {
         case .empty, .completing, .stable: prepare(because: cause, memberID, &turn)
         case .preparing(let isInitial):
-            // The first rebalance waits for its delay, whoever is there already.
+            // The initial rebalance always waits for its delay, even if all known members have joined.
             guard !isInitial, allHaveJoined else { return }
             rebalance?.waitedFor = memberID
             completeJoin(&turn)
@@ -34,7 +33,7 @@ extension ClassicGroup {
         if rebalance == nil { rebalance = OpenRebalance(cause, memberID, turn) }
         enter(.preparing(isInitial: wasEmpty), turn)
         if wasEmpty {
-            // Members of a new application come one after the other: one rebalance for all (KIP-134).
+            // Members of a new application start one by one. The delay lets one rebalance cover them all (KIP-134).
             let delay = turn.settings.initialDelay
             initialRemaining = max(rebalanceTime - delay, .zero)
             hasNewMember = false
@@ -52,7 +51,7 @@ extension ClassicGroup {
         turn.wake(.join(group: id), at: due)
     }
 
-    /// The time of a join phase is over.
+    /// Handles the join timeout. Completes the join phase, or extends the initial delay if new members have joined.
     mutating func joinTimedOut(_ turn: inout Turn) {
         defer { assertInvariants() }
         guard case .preparing(let isInitial) = phase, let due = joinDeadline, due <= turn.now else {
@@ -68,7 +67,7 @@ extension ClassicGroup {
         waitForJoins(delay, &turn)
     }
 
-    /// The join phase ends: who has not come is removed, the others get a generation.
+    /// Ends the join phase. Removes dynamic members that did not rejoin, and starts the next generation.
     mutating func completeJoin(_ turn: inout Turn) {
         joinDeadline = nil
         for member in membersInOrder where !member.isAwaitingJoin && member.instanceID == nil {
@@ -77,7 +76,7 @@ extension ClassicGroup {
             remove(member.id, &turn)
         }
         guard members.isEmpty || electLeader() else {
-            // Only static members that do not answer are left: their sessions will end the wait.
+            // Only static members that have not rejoined remain. Wait until they rejoin or their sessions expire.
             enter(.preparing(isInitial: false), turn)
             waitForJoins(max(rebalanceTime, Self.joinRetryMin), &turn)
             return
@@ -85,7 +84,7 @@ extension ClassicGroup {
         beginGeneration(&turn)
     }
 
-    /// The leader must be somebody who has joined. False if nobody has.
+    /// Ensures that the leader is a member that has rejoined. Returns false if no member has.
     private mutating func electLeader() -> Bool {
         if let leader, members[leader]?.isAwaitingJoin == true { return true }
         guard let joined = membersInOrder.first(where: \.isAwaitingJoin) else { return false }
@@ -110,7 +109,7 @@ extension ClassicGroup {
         var afterRecord: [GroupAnswer] = []
         for member in membersInOrder {
             guard case .join(let ticket) = member.wait else {
-                // A static member that did not come keeps its place; it must fetch its assignment too.
+                // A static member that did not rejoin stays in the group, but it must still send SyncGroup.
                 pendingSyncs.insert(member.id)
                 continue
             }
@@ -128,7 +127,8 @@ extension ClassicGroup {
             pendingSyncs.insert(member.id)
         }
         if !afterRecord.isEmpty {
-            // The next coordinator would fence, for good, who comes with an id that it does not know of the instance.
+            // Store new member IDs of static members before responding. Otherwise, after a failover, the new
+            // coordinator would not know the ID and would fence the instance permanently.
             turn.write([recordOfMeeting(turn)], then: .replies(afterRecord))
         }
         let due = turn.now + rebalanceTime
@@ -138,7 +138,7 @@ extension ClassicGroup {
 
     // MARK: Assignments
 
-    /// A member asks for its assignment; the leader brings those of all.
+    /// Handles a SyncGroup request. The leader's request carries the assignments of all members.
     mutating func sync(_ request: SyncRequest, _ ticket: Ticket, _ turn: inout Turn) {
         defer { assertInvariants() }
         let memberID = request.member.memberID
@@ -195,7 +195,7 @@ extension ClassicGroup {
         return reply
     }
 
-    /// The leader's assignment is committed: those who wait get theirs.
+    /// Makes the group stable once the leader's assignment is committed, and responds to waiting SyncGroup requests.
     mutating func assignmentStored(generation stored: Int32, _ turn: inout Turn) {
         defer { assertInvariants() }
         guard phase == .completing, stored == generation else { return }
@@ -209,7 +209,7 @@ extension ClassicGroup {
         ended(&turn)
     }
 
-    /// The leader's assignment could not be written: everybody is told, and joins again.
+    /// Fails the waiting SyncGroup requests and starts a new rebalance when the assignment could not be written.
     mutating func assignmentFailed(
         generation failed: Int32, _ error: ErrorCode, _ turn: inout Turn
     ) {
@@ -219,7 +219,7 @@ extension ClassicGroup {
         rebalance(because: .assignmentNotStored, leader ?? "", &turn)
     }
 
-    /// Whoever waits is told an error: the group ends.
+    /// Fails all waiting JoinGroup and SyncGroup requests with `error`, before the classic group is removed.
     mutating func answerAll(_ error: ErrorCode, _ turn: inout Turn) {
         for member in membersInOrder { answer(member, error, &turn) }
     }

@@ -2,15 +2,15 @@ internal import Bytes
 internal import InternalRecords
 internal import Model
 
-/// What of a group is stored.
+/// Conversion of a classic group to and from its `__consumer_offsets` record.
 extension ClassicGroup {
-    /// The group as its record: the present generation with its assignment.
+    /// Returns the group metadata record for the current generation and its assignment.
     func record(_ turn: Turn) -> GroupRecord {
         .classicGroup(GroupMetadataKey(group: id), value(turn))
     }
 
-    /// The same while there is no assignment yet: without a leader, by which a coordinator that loads it has the
-    /// members meet again.
+    /// Returns the group metadata record for a generation that has no assignment yet. The record has no leader, which
+    /// makes a coordinator that loads it start a rebalance.
     func recordOfMeeting(_ turn: Turn) -> GroupRecord {
         var value = value(turn)
         value.leader = nil
@@ -39,10 +39,10 @@ extension ClassicGroup {
         return value
     }
 
-    /// The record that ends the group.
+    /// The tombstone that deletes the group.
     var tombstone: GroupRecord { .classicGroup(GroupMetadataKey(group: id), nil) }
 
-    /// A group as it was stored.
+    /// Restores a group from its record.
     init(_ key: GroupMetadataKey, _ value: GroupMetadataValue) {
         self.init(id: key.group)
         generation = value.generation
@@ -74,7 +74,8 @@ extension ClassicGroup {
         subscribedTopics = topicsOfMembers()
     }
 
-    /// The partition's coordinator has loaded the group: sessions begin now.
+    /// Starts member sessions after the group is loaded. Triggers a rebalance if the group exceeds the maximum size or
+    /// its record has no leader.
     mutating func loaded(_ turn: inout Turn) {
         for member in membersInOrder { heard(from: member.id, &turn) }
         if members.count > turn.settings.sizeMax {
@@ -86,8 +87,8 @@ extension ClassicGroup {
         assertInvariants()
     }
 
-    /// The topics that the members of a consumer group subscribe to; nil if any of them does not say it in a
-    /// form that we read.
+    /// Returns the topics that the members subscribe to. Returns nil if the group is empty, its protocol type is not
+    /// `consumer`, or a subscription cannot be decoded.
     func topicsOfMembers() -> Set<Identifier>? {
         guard protocolType == Self.consumerType, let name = protocolName, !members.isEmpty else {
             return nil
@@ -105,7 +106,7 @@ extension ClassicGroup {
     /// The protocol type of consumers.
     static let consumerType: Identifier = "consumer"
 
-    /// What a consumer subscribes to; nil if it cannot be read.
+    /// Decodes a consumer's subscription from its protocol metadata. Returns nil if it is malformed.
     static func subscription(in metadata: SharedBytes) -> ConsumerProtocolSubscription? {
         var reader = ByteReader(metadata)
         do {
@@ -121,6 +122,6 @@ extension ClassicGroup {
 }
 
 extension Duration {
-    /// For records and answers, which have no more room.
+    /// The duration in milliseconds, clamped to the 32-bit range of record and response fields.
     var int32Milliseconds: Int32 { Int32(clamping: inMilliseconds) }
 }

@@ -3,26 +3,27 @@ internal import Coordination
 internal import InternalRecords
 internal import Model
 
-/// A group of the classic protocol: its members meet at the coordinator, one of them shares the partitions out.
+/// The state machine of a classic protocol group. Members join through the coordinator, and the group leader computes
+/// the assignment. Kafka's class has the same name.
 ///
 /// ```
 ///            ┌────────── a member joins or leaves ──────────┐
 ///            ▼                                              │
-///   empty ─► preparing ── all joined, or time over ─► completing ── leader's assignment stored ─► stable
+///   empty ─► preparing ── all joined, or timeout ───► completing ── leader's assignment stored ─► stable
 ///     ▲         │                                        │                                          │
-///     └─────────┴── nobody is left ──────────────────────┴───── a member joins, leaves, changes ────┘
+///     └─────────┴── no members left ─────────────────────┴───── a member joins, leaves, changes ────┘
 /// ```
 ///
-/// What is stored is the last generation that was completed: members, their subscriptions and assignments. The
-/// rest lives in memory only; after a failover members of the stored generation go on, all others join anew. So
-/// this group changes by its members' events directly, and its records are not replayed while it lives.
+/// The log stores the last completed generation: its members, subscriptions and assignments. All other state is in
+/// memory only. After a failover, members of the stored generation continue and all others must rejoin. Requests
+/// therefore change this group directly, and its records are not replayed while it is in memory.
 ///
-/// Invariants: `generation` grows by one with each completed join phase. Each waiting member holds one ticket,
-/// which is answered once, whatever happens. The leader is a member, unless there are none.
+/// Invariants: `generation` increases by one with each completed join phase. A waiting member holds one ticket, which
+/// gets exactly one response. The leader of a non-empty group is one of its members.
 struct ClassicGroup: Sendable {
     enum Phase: Equatable, Sendable {
         case empty
-        /// Members join again. `isInitial`: the group was empty, and waits a little for more members.
+        /// The group waits for members to rejoin. `isInitial` means that it was empty and the initial delay applies.
         case preparing(isInitial: Bool)
         /// Members wait for the leader's assignment.
         case completing
@@ -44,19 +45,19 @@ struct ClassicGroup: Sendable {
     let id: Identifier
     var phase = Phase.empty
     var generation: Int32 = 0
-    /// `consumer`, or another use of groups (`connect`); nil for a group that only stores offsets.
+    /// `consumer`, or another protocol type such as `connect`. Nil for a group that only stores offsets.
     var protocolType: Identifier?
-    /// What the members agreed on for this generation.
+    /// The protocol selected for this generation.
     var protocolName: Identifier?
     var leader: Identifier?
     var members: [Identifier: ClassicMember] = [:]
-    /// Member ids of static members (KIP-345).
+    /// The member IDs of static members, keyed by instance ID (KIP-345).
     var staticMembers: [Identifier: Identifier] = [:]
-    /// Ids that were given out and not joined with yet, with the end of their time (KIP-394).
+    /// Member IDs that were assigned but not yet used to join, with their expiry times (KIP-394).
     var pendingJoins: [Identifier: Instant] = [:]
-    /// Members of this generation that have not asked for their assignment yet.
+    /// The members of this generation that have not sent SyncGroup yet.
     var pendingSyncs: Set<Identifier> = []
-    /// How many members speak each protocol.
+    /// The number of members that support each protocol.
     var support: [Identifier: Int] = [:]
     /// How many members wait for the join phase to end.
     var awaitingJoin = 0
@@ -65,44 +66,44 @@ struct ClassicGroup: Sendable {
     /// When the state last changed, as stored.
     var stateTime: Timestamp?
 
-    /// The join phase ends then at the latest.
+    /// The deadline of the current join phase.
     var joinDeadline: Instant?
-    /// What is left of the first rebalance's time after `joinDeadline`.
+    /// The time by which the initial rebalance delay may still be extended past `joinDeadline`.
     var initialRemaining = Duration.zero
-    /// Somebody joined since the initial delay began to run.
+    /// True if a member joined during the current round of the initial delay.
     var hasNewMember = false
     var syncDeadline: Instant?
     var nextNumber: UInt64 = 0
 
     var rebalance: OpenRebalance?
-    /// The record says that the members must meet first: the group was a consumer group.
+    /// True if the group must rebalance once loaded because its record has no leader, as after a downgrade.
     var mustMeet = false
 
     init(id: Identifier) { self.id = id }
 
     // MARK: Queries
 
-    /// Members in the order in which they came.
+    /// The members in the order in which they joined.
     var membersInOrder: [ClassicMember] { members.values.sorted { $0.number < $1.number } }
 
     var allHaveJoined: Bool { members.count == awaitingJoin && pendingJoins.isEmpty }
 
-    /// The longest time that any member gives the others to join again.
+    /// The group's rebalance timeout: the largest rebalance timeout of any member.
     var rebalanceTime: Duration { members.values.map(\.rebalance).max() ?? .zero }
 
-    /// Whether a member with these protocols could be in the group.
+    /// Returns true if a joining member's protocol type and protocols are compatible with the group.
     func supports(_ type: Identifier, _ protocols: [ClassicProtocol]) -> Bool {
         if phase == .empty { return !type.isEmpty && !protocols.isEmpty }
         return type == protocolType
             && protocols.contains { (support[$0.name] ?? 0) == members.count }
     }
 
-    /// The protocols that all members speak.
+    /// The protocols that all members support.
     private var candidates: Set<Identifier> {
         Set(support.lazy.filter { $0.value == members.count }.map(\.key))
     }
 
-    /// What most members like best among what all speak. At a tie what the member likes that came first.
+    /// Selects the protocol that most members prefer among those that all support. The earliest member breaks a tie.
     func elected() -> Identifier? {
         let candidates = candidates
         var votes: [(name: Identifier, count: Int)] = []
@@ -119,7 +120,7 @@ struct ClassicGroup: Sendable {
         return best?.name
     }
 
-    /// Checks that a request comes from who it says; nil if it does.
+    /// Validates a request's member ID and instance ID. Returns the error, or nil if they are valid.
     func fault(of claim: MemberClaim) -> ErrorCode? {
         if let instance = claim.instanceID {
             guard let known = staticMembers[instance] else { return .unknownMemberId }
@@ -128,13 +129,13 @@ struct ClassicGroup: Sendable {
         return members[claim.memberID] == nil ? .unknownMemberId : nil
     }
 
-    /// The same with the generation.
+    /// Validates a request's member ID, instance ID and generation. Returns the error, or nil if they are valid.
     func faultOfCurrent(_ claim: MemberClaim) -> ErrorCode? {
         if let fault = fault(of: claim) { return fault }
         return claim.generation == generation ? nil : .illegalGeneration
     }
 
-    /// Whether the group has room for a member, who may be one already.
+    /// Returns true if the group's size limit allows this new or existing member to join.
     func hasRoom(for memberID: Identifier, limit: Int) -> Bool {
         switch phase {
         case .empty: true
@@ -155,7 +156,7 @@ struct ClassicGroup: Sendable {
         members[member.id] = member
     }
 
-    /// Takes a member out. Whatever it waits for is answered with UNKNOWN_MEMBER_ID.
+    /// Removes a member and fails its waiting request, if any, with `error`.
     mutating func remove(
         _ memberID: Identifier, _ turn: inout Turn, telling error: ErrorCode = .unknownMemberId
     ) {
@@ -171,7 +172,7 @@ struct ClassicGroup: Sendable {
         }
     }
 
-    /// Ends what a member waits for with an error.
+    /// Fails the member's waiting JoinGroup or SyncGroup request, if any, with `error`.
     mutating func answer(_ member: ClassicMember, _ error: ErrorCode, _ turn: inout Turn) {
         switch member.wait {
         case .nothing: break
@@ -182,7 +183,7 @@ struct ClassicGroup: Sendable {
             var reply = SyncReply()
             reply.error = error
             turn.reply(ticket, .synced(reply))
-            // Its session was not looked at while it waited for us.
+            // Restart the session, because its timeout was not enforced while the member waited.
             heard(from: member.id, &turn)
         }
         members[member.id]?.wait = .nothing
@@ -195,7 +196,7 @@ struct ClassicGroup: Sendable {
         }
     }
 
-    /// A member was heard of: its session begins anew.
+    /// Renews the member's session.
     mutating func heard(from memberID: Identifier, _ turn: inout Turn) {
         guard let session = members[memberID]?.session else { return }
         heard(from: memberID, lasting: session, &turn)

@@ -4,7 +4,7 @@ internal import Model
 
 /// A member of a classic group.
 struct ClassicMember: Equatable, Sendable {
-    /// What the member has asked and waits for.
+    /// The member's request that is waiting for a response.
     enum Wait: Equatable, Sendable {
         case nothing
         case join(Ticket)
@@ -14,21 +14,21 @@ struct ClassicMember: Equatable, Sendable {
     let id: Identifier
     let instanceID: Identifier?
     let client: GroupClient
-    /// Members are told and walked in the order in which they came.
+    /// The member's position in join order. Members are listed and receive responses in this order.
     let number: UInt64
     var session: Duration
     var rebalance: Duration
-    /// In the order of its preference.
+    /// The supported protocols, most preferred first.
     var protocols: [ClassicProtocol]
     var assignment = SharedBytes.empty
     var wait = Wait.nothing
-    /// It has not been told its id yet, so it cannot send heartbeats.
+    /// True until the member receives its first successful JoinGroup response. It cannot send heartbeats before.
     var isNew = false
-    /// A static member's new process, under an id that no record tells yet.
+    /// True for a restarted static member whose new member ID is not in the log yet.
     var isSuccessor = false
-    /// The end of its session, unless it is heard of.
+    /// The time at which the session expires unless it is renewed.
     var deadline: Instant
-    /// The entry of the shard's queue that will look at `deadline`.
+    /// The due time of the shard timer that will check `deadline`.
     var queuedAt = Instant.distantFuture
 
     var isAwaitingJoin: Bool { if case .join = wait { true } else { false } }
@@ -37,13 +37,13 @@ struct ClassicMember: Equatable, Sendable {
         protocols.first { $0.name == name }?.metadata ?? .empty
     }
 
-    /// Of `candidates`, the one that the member likes best.
+    /// Returns the member's most preferred protocol among `candidates`.
     func vote(among candidates: Set<Identifier>) -> Identifier? {
         protocols.first { candidates.contains($0.name) }?.name
     }
 
-    /// The later of two sessions: a queue entry that looks too early asks again, one that looks too late must
-    /// be preceded by another. Returns when to be called, if no entry will do.
+    /// Renews the session. Returns the due time for a new timer if the existing timer would fire too late. An existing
+    /// timer that fires too early reschedules itself.
     mutating func heard(at now: Instant, lasting length: Duration) -> Instant? {
         deadline = now + length
         guard deadline < queuedAt else { return nil }

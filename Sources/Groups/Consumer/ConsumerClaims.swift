@@ -1,7 +1,7 @@
 internal import Metadata
 internal import Model
 
-/// Why a request of a member is refused.
+/// The error code and message with which the coordinator rejects a member's request.
 struct ConsumerFault: Error {
     let code: ErrorCode
     let message: String
@@ -13,7 +13,7 @@ struct ConsumerFault: Error {
 }
 
 extension ConsumerMember {
-    /// Takes over what a heartbeat says anew. Whoever sends one speaks the consumer protocol from then on.
+    /// Applies the fields that the heartbeat sets. From then on the member counts as using the consumer protocol.
     mutating func update(_ request: ConsumerHeartbeat) {
         if let instance = request.instanceID { instanceID = instance }
         if let rack = request.rackID { rackID = rack }
@@ -25,14 +25,15 @@ extension ConsumerMember {
         classic = nil
     }
 
-    /// Whether the member has all that it is to have, and is who and where its heartbeat says.
+    /// Returns true if the member is stable at `epoch`, uses the consumer protocol, and matches the heartbeat's client
+    /// and instance ID.
     func isSettled(at epoch: Int32, as client: GroupClient, _ instance: Identifier?) -> Bool {
         state == .stable && self.epoch == epoch && classic == nil && self.client == client
             && (instance == nil || instance == instanceID)
     }
 
-    /// Whether the member is where it says. It may not have got our last answer: then it says the epoch before,
-    /// and has nothing that it should not have.
+    /// Throws FENCED_MEMBER_EPOCH unless the heartbeat has the member's epoch. The previous epoch is accepted if the
+    /// member owns only assigned partitions, because it may have missed the last response.
     func check(_ request: ConsumerHeartbeat) throws(ConsumerFault) {
         if request.epoch > epoch {
             throw ConsumerFault(
@@ -49,14 +50,14 @@ extension ConsumerMember {
 }
 
 extension ConsumerGroup {
-    /// Whether the group has room for a member, who may be one already.
+    /// Throws GROUP_MAX_SIZE_REACHED if the member is new and the group is full.
     func checkRoom(for memberID: Identifier, limit: Int) throws(ConsumerFault) {
         guard members[memberID] == nil, members.count >= limit else { return }
         throw ConsumerFault(
             .groupMaxSizeReached, "The group has reached its maximum of \(limit) members.")
     }
 
-    /// The member of a static instance, which must have the id that a request says.
+    /// Throws unless the instance ID belongs to the static member with this member ID.
     func checkInstance(_ instance: Identifier, is memberID: Identifier) throws(ConsumerFault) {
         guard let known = staticMembers[instance] else {
             throw ConsumerFault(.unknownMemberId, "Instance id \(instance) is unknown.")
@@ -66,7 +67,7 @@ extension ConsumerGroup {
         }
     }
 
-    /// The member that a request of the classic protocol is about.
+    /// Returns the member that a classic protocol request identifies, or throws if it is unknown or fenced.
     func member(_ claim: MemberClaim) throws(ConsumerFault) -> ConsumerMember {
         if let instance = claim.instanceID { try checkInstance(instance, is: claim.memberID) }
         guard let member = members[claim.memberID] else {
@@ -75,7 +76,7 @@ extension ConsumerGroup {
         return member
     }
 
-    /// The same where it must come from the member itself.
+    /// Returns the member that sent a classic protocol request. Throws unless that member uses the classic protocol.
     func classicMember(_ claim: MemberClaim) throws(ConsumerFault) -> ConsumerMember {
         let member = try member(claim)
         guard member.classic != nil else {

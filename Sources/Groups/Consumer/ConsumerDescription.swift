@@ -1,7 +1,7 @@
 internal import Metadata
 public import Model
 
-/// A consumer group as an admin client sees it.
+/// The description of a consumer group in a ConsumerGroupDescribe response.
 public struct ConsumerDescription: Equatable, Sendable {
     public struct Member: Equatable, Sendable {
         public let id: Identifier

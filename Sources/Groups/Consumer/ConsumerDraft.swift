@@ -2,13 +2,13 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// A consumer group as it will be: records gather, and each is replayed on a copy, so that what is decided next
-/// sees it. The group itself changes when the household has appended the records.
+/// A working copy of a consumer group that collects records to write. Each record is replayed on the copy, so later
+/// decisions see its result. The real group changes only after the driver appends the records.
 struct ConsumerDraft {
     private(set) var group: ConsumerGroup
     private(set) var records: [GroupRecord]
 
-    /// - Parameter records: what must be written before the group's own records.
+    /// - Parameter records: Records to write before the group's own records.
     init(_ group: ConsumerGroup, after records: [GroupRecord] = []) {
         self.group = group
         self.records = records
@@ -23,10 +23,10 @@ struct ConsumerDraft {
         for record in more { add(record) }
     }
 
-    /// The group's members, subscriptions or topics have changed: a new epoch, and a target for it as soon as the
-    /// last one is old enough.
+    /// Bumps the group epoch after a change of members, subscriptions or topics. The new target assignment is computed
+    /// once the assignment interval has elapsed.
     ///
-    /// - Parameter isUrgent: nobody would be disturbed by one at once.
+    /// - Parameter isUrgent: True to compute the target immediately, because doing so disrupts no member.
     mutating func bump(_ image: MetadataImage, isUrgent: Bool = false, _ turn: inout Turn) {
         let epoch = group.epoch == .max ? 1 : group.epoch + 1
         add(
@@ -35,8 +35,8 @@ struct ConsumerDraft {
         if isUrgent { retarget(image, &turn) } else { retargetIfDue(image, &turn) }
     }
 
-    /// Makes the target of the present epoch if there is none yet and the last one is old enough; if it is not, the
-    /// shard is woken when it is (KIP-1263).
+    /// Computes the target assignment for the current epoch if it is missing. If the assignment interval has not
+    /// elapsed yet, sets a timer instead (KIP-1263).
     mutating func retargetIfDue(_ image: MetadataImage, _ turn: inout Turn) {
         guard group.epoch > group.targetEpoch else { return }
         let wait = group.timeToTarget(image, turn)
@@ -47,7 +47,7 @@ struct ConsumerDraft {
         }
     }
 
-    /// Patterns that no member subscribes to any more are no part of the group.
+    /// Adds tombstones for resolved patterns that no member subscribes to any more.
     mutating func forgetUnusedPatterns() {
         guard !group.patterns.isEmpty else { return }
         let used = Set(group.members.values.compactMap(\.pattern))
@@ -56,8 +56,8 @@ struct ConsumerDraft {
         }
     }
 
-    /// Shares the partitions out for the present epoch; a large group's away from the loop, when what is drafted here
-    /// is written.
+    /// Computes the target assignment for the current epoch. For a large group, the computation runs off the event loop
+    /// after this draft's records are appended.
     private mutating func retarget(_ image: MetadataImage, _ turn: inout Turn) {
         if group.isOffloaded(image, turn.settings.consumer) {
             turn.makeTarget(group.id)
@@ -70,7 +70,7 @@ struct ConsumerDraft {
         }
     }
 
-    /// A target is made: what it changes is written.
+    /// Adds records for the member targets that changed, followed by the target epoch record.
     mutating func take(_ target: TargetShares<PartitionSet>, _ turn: Turn) {
         for member in group.membersInOrder {
             let share = target.share(of: member.id, member.instanceID) ?? PartitionSet()
@@ -80,7 +80,7 @@ struct ConsumerDraft {
         add(ConsumerRecords.target(group.id, epoch: target.epoch, at: turn.time))
     }
 
-    /// A static member has come back, under another id perhaps: it has what it had.
+    /// Transfers a static member's metadata, assignment and target to the member ID with which it rejoined.
     mutating func handOver(_ old: ConsumerMember, to id: Identifier) {
         let target = group.target[old.id] ?? PartitionSet()
         if old.id != id { add(ConsumerRecords.removal(group.id, old.id)) }
@@ -103,13 +103,14 @@ struct ConsumerDraft {
 }
 
 extension ConsumerGroup {
-    /// How long the next target has to wait.
+    /// Returns the time until the assignment interval allows the next target assignment.
     func timeToTarget(_ image: MetadataImage, _ turn: Turn) -> Duration {
         MemberTimes(of: id, image, turn.settings.consumer).timeToTarget(
             after: targetTime, at: turn.time)
     }
 
-    /// What most members ask for; the broker's first where nobody asks, or as many for one as for another.
+    /// Returns the assignor that most members request. The order of the broker's assignor list breaks ties and provides
+    /// the default.
     func assignor(_ settings: GroupSettings) -> ConsumerAssignor {
         let known = settings.consumer.assignors.compactMap(ConsumerAssignor.init)
         var votes: [String: Int] = [:]
@@ -125,9 +126,9 @@ extension ConsumerGroup {
 }
 
 extension ConsumerGroup {
-    /// The topics subscribed to that exist, by name.
+    /// Returns the subscribed topics that exist, sorted by name.
     func assignableTopics(in image: MetadataImage) -> [AssignableTopic] {
-        // Mostly nobody tells a rack, and nothing is gathered for thousands of partitions.
+        // Most clusters configure no racks. In that case, skip collecting racks for every partition.
         var rackOf: [BrokerID: Identifier] = [:]
         image.brokers.forEach { id, broker in rackOf[id] = broker.rack }
         return subscribedTopics.compactMap { name in
@@ -144,7 +145,7 @@ extension ConsumerGroup {
         }
     }
 
-    /// What the topics subscribed to look like, in one number: FNV-1a over names, ids, partitions and racks.
+    /// Returns an FNV-1a hash of the subscribed topics' names, IDs, partition counts and racks.
     func hash(of image: MetadataImage) -> Int64 {
         var hash: UInt64 = 0xcbf2_9ce4_8422_2325
         func mix(_ text: String) {

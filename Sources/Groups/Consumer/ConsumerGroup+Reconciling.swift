@@ -1,11 +1,12 @@
 internal import Metadata
 internal import Model
 
-/// How a member walks from what it has to what it is to have.
+/// Reconciliation of a member's current assignment with its target. Kafka's equivalent is `CurrentAssignmentBuilder`.
 extension ConsumerGroup {
-    /// The member's next step, given what it says it has (nil: nothing new).
+    /// Returns the member after its next reconciliation step. `owned` is the set of partitions that the member reports,
+    /// or nil if unchanged.
     ///
-    /// It keeps nothing of topics that it has left, whatever its target says: that may be from before.
+    /// Partitions of topics that the member no longer subscribes to are revoked even if an outdated target has them.
     func next(
         for member: ConsumerMember, owned: PartitionSet?, _ image: MetadataImage
     ) -> ConsumerMember {
@@ -16,7 +17,7 @@ extension ConsumerGroup {
                 member.epoch == targetEpoch && member.assigned.topics.allSatisfy(isSubscribed)
             return isThere ? member : step(member, owned, isSubscribed)
         case .unrevoked:
-            // Until it says that it has given up what it must, it can only have to give up more.
+            // Until the member confirms the revocation, the only possible change is to revoke more partitions.
             guard let owned, owned.intersection(member.revoking).isEmpty else {
                 var held = member
                 held.assigned = member.assigned.inTopics(where: isSubscribed)
@@ -34,7 +35,8 @@ extension ConsumerGroup {
         }
     }
 
-    /// Whether a member subscribes to a topic. What the image does not know, yet or any more, is left to the target.
+    /// Returns a predicate for the member's subscribed topics. A topic that is missing from the image counts as
+    /// subscribed, so the target assignment decides about it.
     private func subscription(
         of member: ConsumerMember, _ image: MetadataImage
     ) -> (TopicID) -> Bool {
@@ -74,13 +76,13 @@ extension ConsumerGroup {
         return next
     }
 
-    /// What another member has not given up, or this one itself has to, is not free.
+    /// Returns false if another member still owns the partition or this member has yet to revoke it.
     private func isFree(_ key: PartitionKey, for member: ConsumerMember) -> Bool {
         guard let owner = owner(of: key) else { return true }
         return owner == member.id && !member.revoking.contains(key)
     }
 
-    /// Whether a member is to have something that is not free yet.
+    /// Returns true if the member's target includes a partition that has not been released yet.
     func isWaiting(_ member: ConsumerMember, _ image: MetadataImage) -> Bool {
         let goal = (target[member.id] ?? PartitionSet())
             .inTopics(where: subscription(of: member, image))

@@ -2,46 +2,46 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// A pattern and the topics that it stood for when it was last looked at.
+/// The topics that a regex subscription matched when it was last resolved.
 struct ResolvedPattern: Equatable, Sendable {
     let topics: Set<Identifier>
-    /// The offset of the metadata that it was matched with.
+    /// The metadata offset at which the pattern was resolved.
     let version: Int64
     let timestamp: Timestamp
 }
 
-/// A group of the consumer protocol (KIP-848): the coordinator shares the partitions out, and moves one at a time.
+/// A group that uses the consumer protocol (KIP-848). The coordinator computes the assignment and moves partitions
+/// incrementally. Kafka's class has the same name.
 ///
-/// - The **group epoch** rises with every change of members, subscriptions or topics.
-/// - The **target** is what each member is to have; it is made for a group epoch, and carries it as its own.
-/// - Each member walks from what it has to its target by itself: first it gives up, then it moves to the target's
-///   epoch, then it gets what is free. So nobody stops but for the partitions that move.
+/// - The **group epoch** increases with every change of members, subscriptions or topics.
+/// - The **target assignment** is the desired assignment. Its epoch is the group epoch it was computed for.
+/// - Each member reconciles independently: it revokes partitions, advances to the target epoch, and then receives
+///   partitions as they are released. Only the partitions that move stop being consumed.
 ///
 /// ```
-///   empty ─► assigning (group epoch > target epoch) ─► reconciling (a member is not there yet) ─► stable
+///   empty ─► assigning (group epoch > target epoch) ─► reconciling (a member is not at its target) ─► stable
 /// ```
 ///
-/// Invariant: a partition has one owner at most, counting those who have been told to give it up and have not said
-/// that they did.
+/// Invariant: a partition has at most one owner. A member remains the owner until it confirms the revocation.
 ///
-/// A copy costs the same whatever the group's size: each decision is made on one (see `ConsumerDraft`).
+/// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `ConsumerDraft`).
 struct ConsumerGroup: Sendable {
     let id: Identifier
     var epoch: Int32 = 0
-    /// What the topics looked like at this epoch.
+    /// The hash of the subscribed topics' metadata at this epoch.
     var metadataHash: Int64 = 0
     var members = PersistentMap<Identifier, ConsumerMember>()
     var staticMembers = PersistentMap<Identifier, Identifier>()
     var targetEpoch: Int32 = 0
-    /// When the target was made.
+    /// The time at which the target assignment was computed.
     var targetTime: Timestamp?
     var target = PersistentMap<Identifier, PartitionSet>()
     var patterns: [Identifier: ResolvedPattern] = [:]
-    /// Who has each partition, or has not given it up yet.
+    /// The member that owns each partition, including partitions pending revocation.
     private(set) var owners = PersistentMap<PartitionKey, Identifier>()
-    /// Topics of all subscriptions, with the number of members that name them.
+    /// The number of members that subscribe to each topic by name.
     private(set) var subscribers: [Identifier: Int] = [:]
-    /// Members that speak the classic protocol.
+    /// The number of members that use the classic protocol.
     private(set) var classicCount = 0
 
     init(id: Identifier) { self.id = id }
@@ -58,16 +58,16 @@ struct ConsumerGroup: Sendable {
         return members.allSatisfy { isReconciled($0.value) } ? "Stable" : "Reconciling"
     }
 
-    /// Whether a member has what it is to have.
+    /// Returns true if the member has reached its target assignment or is a static member that left temporarily.
     func isReconciled(_ member: ConsumerMember) -> Bool {
         member.isAway || (member.state == .stable && member.epoch == targetEpoch)
     }
 
-    /// Whether the member that sends a bare heartbeat is where it says, and has nowhere to go. Mutating, so that both
-    /// are looked at where they are.
+    /// Returns true if the sender of a keep-alive heartbeat is stable at the current group epoch. The method is
+    /// `mutating` only to inspect the group and the member in place, without copying them.
     mutating func isQuiet(_ request: ConsumerHeartbeat) -> Bool {
         guard epoch == targetEpoch, epoch == request.epoch else { return false }
-        // Only what is compared: a closure has a copy of all that it refers to.
+        // Capture only the compared fields, because a closure copies everything that it refers to.
         let (epoch, client, instance) = (request.epoch, request.client, request.instanceID)
         return members.modify(request.memberID) {
             $0.isSettled(at: epoch, as: client, instance)
@@ -109,7 +109,7 @@ struct ConsumerGroup: Sendable {
 
     // MARK: Replay
 
-    /// Creates or changes what a member says of itself.
+    /// Replays a member metadata record, which creates, updates or (if nil) removes the member.
     mutating func replayMember(_ memberID: Identifier, _ value: ConsumerGroupMemberMetadataValue?) {
         let before = members[memberID]
         if before?.classic != nil { classicCount -= 1 }
@@ -144,11 +144,11 @@ struct ConsumerGroup: Sendable {
         members[memberID] = member
     }
 
-    /// What a member has, and how far it is.
+    /// Replays a member's current assignment record.
     mutating func replayCurrent(
         _ memberID: Identifier, _ value: ConsumerGroupCurrentMemberAssignmentValue?
     ) {
-        // Compaction may have left what it has before what it says of itself.
+        // After compaction, this record may precede the member's metadata record.
         guard var member = members[memberID] ?? value.map({ _ in ConsumerMember(id: memberID) })
         else { return }
         release(member.assigned, member.revoking, of: memberID)
@@ -178,8 +178,8 @@ extension PartitionSet {
 }
 
 extension ConsumerGroupCurrentMemberAssignmentValue {
-    /// The epoch at which the member was given each of its partitions; its own where that was not written (before
-    /// Kafka 4.3).
+    /// The epoch at which each partition was assigned to the member. Records written before Kafka 4.3 lack these
+    /// epochs, so the member epoch is used.
     fileprivate var assignmentEpochs: [PartitionKey: Int32] {
         var epochs: [PartitionKey: Int32] = [:]
         for topic in assignedPartitions + partitionsPendingRevocation {

@@ -2,15 +2,15 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The consumer groups of a shard, as their records say.
+/// The consumer groups of a shard: the state replayed from records, plus in-memory sessions and pending work.
 struct ConsumerGroups: Sendable {
     var groups: [Identifier: ConsumerGroup] = [:]
     var sessions = ConsumerSessions()
     private var open = OpenRebalances()
-    /// Groups whose patterns are being matched; true where they must be matched once more afterwards.
+    /// Groups with a pattern resolution in flight. The value is true if another resolution must follow.
     private var resolving: [Identifier: Bool] = [:]
     var making = TargetsUnderway()
-    /// Groups whose topics look different from what their target was made for.
+    /// Groups whose topic metadata has changed since their epoch was last bumped.
     private var stale: Set<Identifier> = []
 
     var count: Int { groups.count }
@@ -23,14 +23,15 @@ struct ConsumerGroups: Sendable {
         groups[group]?.isSubscribed(to: topic) ?? false
     }
 
-    /// A rebalance begins, or one that goes on has lost a member.
+    /// Starts tracking a rebalance, or records a member timeout in the rebalance in progress.
     mutating func opened(
         _ group: Identifier, _ cause: Rebalance.Cause, _ member: Identifier, _ turn: Turn
     ) {
         open.opened(group, cause, member, turn)
     }
 
-    /// A rebalance ends when every member has what it is to have; `last` is who got there last.
+    /// Ends the group's rebalance and returns its summary if the group is stable or empty. `last` is the last member to
+    /// reach its target assignment.
     mutating func closed(
         _ group: ConsumerGroup, _ last: Identifier, _ turn: Turn
     ) -> Rebalance? {
@@ -39,22 +40,22 @@ struct ConsumerGroups: Sendable {
             group.id, generation: group.epoch, members: group.members.count, last, turn)
     }
 
-    /// The group's partitions must be shared out anew, since its topics have changed.
+    /// Marks the group stale, so that the next heartbeat bumps its epoch.
     mutating func refresh(_ group: Identifier) { stale.insert(group) }
 
-    /// The group's patterns are to be matched. False if that goes on already: it is done once more then.
+    /// Marks a pattern resolution as in flight. If one already is, queues another and returns false.
     mutating func beginResolving(_ group: Identifier) -> Bool {
         let goesOn = resolving[group] != nil
         resolving[group] = goesOn
         return !goesOn
     }
 
-    /// The group's patterns were matched. True if they must be matched once more.
+    /// Marks a pattern resolution as complete. Returns true if another was requested in the meantime.
     mutating func endResolving(_ group: Identifier) -> Bool {
         resolving.removeValue(forKey: group) ?? false
     }
 
-    /// Work on the target of a group begins, if it needs one and none is being made.
+    /// Returns a task that computes the group's target assignment, if it is outdated and no task is in flight.
     mutating func beginTarget(
         of id: Identifier, _ image: MetadataImage, _ settings: GroupSettings
     ) -> TargetTask? {
@@ -66,7 +67,7 @@ struct ConsumerGroups: Sendable {
 
     func mustRefresh(_ group: Identifier) -> Bool { stale.contains(group) }
 
-    /// Whether a heartbeat brings no news to a group that has none for its member, and nothing to do.
+    /// Returns true if the heartbeat is only a keep-alive and the group has no pending work or update for the member.
     mutating func isQuiet(_ request: ConsumerHeartbeat) -> Bool {
         let id = request.groupID
         guard request.isBare, !open.isOpen(id), !stale.contains(id) else { return false }
@@ -88,8 +89,9 @@ struct ConsumerGroups: Sendable {
         groups.values.reduce(into: [:]) { $0[$1.state, default: 0] += 1 }
     }
 
-    /// Whether a commit comes from who may make it; nil if it does. The answer with a member's next epoch may still be
-    /// under way: what it has had since the epoch that it knows, it may commit (KIP-1251).
+    /// Validates the committer's member ID and epoch. Returns the error, or nil if the commit is allowed. The response
+    /// with a member's new epoch may still be in flight, so an older epoch is accepted for partitions that the member
+    /// has owned since that epoch (KIP-1251).
     func fault(of commit: OffsetCommit) -> ErrorCode? {
         let claim = commit.claim
         guard let group = groups[commit.groupID] else { return .groupIdNotFound }
@@ -109,7 +111,7 @@ struct ConsumerGroups: Sendable {
         return member.staleness
     }
 
-    /// Whether a member that says which epoch it has may read offsets; nil if so, or if this is no consumer group.
+    /// Validates the member ID and epoch of an OffsetFetch. Returns nil if valid or if this is not a consumer group.
     func fault(ofFetch claim: MemberClaim, in id: Identifier) -> ErrorCode? {
         guard let group = groups[id] else { return nil }
         guard let member = group.members[claim.memberID] else { return .unknownMemberId }
@@ -141,7 +143,7 @@ struct ConsumerGroups: Sendable {
         if groups[group] == nil { groups[group] = ConsumerGroup(id: group) }
     }
 
-    /// The records that end a group, members first.
+    /// Returns the tombstones that delete a group, starting with those of its members.
     func tombstones(of id: Identifier) -> [GroupRecord] {
         guard let group = groups[id] else { return [] }
         var records: [GroupRecord] = []
@@ -158,7 +160,7 @@ struct ConsumerGroups: Sendable {
 }
 
 extension GroupRecord {
-    /// Whether it says something of a group that exists: compaction may leave it before the group's own record.
+    /// True if the record implies that its group exists. After compaction it may precede the group metadata record.
     fileprivate var makesGroup: Bool {
         switch self {
         case .consumerGroup(_, let value): value != nil

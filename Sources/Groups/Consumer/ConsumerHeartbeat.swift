@@ -1,6 +1,6 @@
 public import Model
 
-/// A heartbeat of a member of a consumer group: it joins, stays, tells what it has, or leaves.
+/// A ConsumerGroupHeartbeat request. A member uses it to join, renew its session, report owned partitions or leave.
 public struct ConsumerHeartbeat: Equatable, Sendable {
     public let groupID: Identifier
     public var memberID: Identifier = ""
@@ -8,33 +8,33 @@ public struct ConsumerHeartbeat: Equatable, Sendable {
     public var instanceID: Identifier?
     public var rackID: Identifier?
     public var client = GroupClient(id: "", host: "")
-    /// Nil where it has not changed, as in all that follow.
+    /// The rebalance timeout. This field and the optional fields below are nil if unchanged since the last heartbeat.
     public var rebalance: Duration?
     public var topics: [Identifier]?
-    /// Empty for none.
+    /// The regex subscription. An empty string removes it.
     public var pattern: Identifier?
     public var assignor: String?
-    /// What the member has.
+    /// The partitions that the member currently owns.
     public var owned: PartitionSet?
-    /// Members make their ids themselves (KIP-1082).
+    /// True if the request version requires the client to generate its own member ID (KIP-1082).
     public var makesOwnID = true
 
     public init(_ groupID: Identifier) { self.groupID = groupID }
 
     var isJoining: Bool { epoch == 0 }
 
-    /// Everything is said, so everything is answered.
+    /// True for a full request, to which the response always includes the assignment.
     var isFull: Bool {
         isJoining || (rebalance != nil && (topics != nil || pattern != nil) && owned != nil)
     }
 
-    /// Nothing is said but who it is, and where.
+    /// True if the heartbeat is only a keep-alive that carries the member's identity and epoch.
     var isBare: Bool {
         !isJoining && rackID == nil && rebalance == nil && topics == nil && pattern == nil
             && assignor == nil && owned == nil
     }
 
-    /// What is wrong with the request whatever the group; nil if nothing is.
+    /// Validates the request independently of group state. Returns the error response, or nil if it is valid.
     func fault(assignors: [String]) -> ConsumerHeartbeatReply? {
         func invalid(_ text: String) -> ConsumerHeartbeatReply { .failure(.invalidRequest, text) }
         if groupID.isEmpty { return invalid("GroupId can't be empty.") }

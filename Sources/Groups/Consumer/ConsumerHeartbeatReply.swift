@@ -1,13 +1,13 @@
 public import Model
 
-/// What a member of a consumer group learns from a heartbeat.
+/// A ConsumerGroupHeartbeat or ShareGroupHeartbeat response.
 public struct ConsumerHeartbeatReply: Equatable, Sendable {
     public var error = ErrorCode.none
     public var message: String?
     public var memberID: Identifier?
     public var epoch: Int32 = 0
     public var interval = Duration.zero
-    /// What it is to have from now on; nil if that has not changed since it was last told.
+    /// The member's assignment, or nil if it is unchanged since the last response.
     public var assignment: PartitionSet?
 
     public init() {}

@@ -1,16 +1,16 @@
 internal import Model
 
-/// How far a member has come with its target.
+/// The reconciliation state of a member.
 enum MemberState: Int8, Sendable {
-    /// It has what it is to have, as far as that is free.
+    /// The member is fully reconciled at its epoch.
     case stable = 1
-    /// It must give partitions up before it may go on to the next epoch.
+    /// The member must revoke partitions before it can advance to the next epoch.
     case unrevoked = 2
-    /// It is at the newest epoch, and waits for partitions that others have not given up yet.
+    /// The member is at the target epoch and waits for other members to revoke partitions.
     case unreleased = 3
 }
 
-/// What a member of the classic protocol said when it joined a consumer group (KIP-848, migration).
+/// The session timeout and protocols of a classic protocol member in a consumer group (KIP-848 online migration).
 struct ClassicSide: Equatable, Sendable {
     var session: Duration
     var protocols: [ClassicProtocol]
@@ -22,26 +22,26 @@ struct ConsumerMember: Equatable, Sendable {
     var instanceID: Identifier?
     var rackID: Identifier?
     var client = GroupClient(id: "", host: "")
-    /// How long it may take to give partitions up.
+    /// The rebalance timeout: how long the member may take to revoke partitions.
     var rebalance = Duration.seconds(300)
-    /// Sorted.
+    /// The subscribed topic names, sorted.
     var topics: [Identifier] = []
     var pattern: Identifier?
     var assignor: String?
-    /// Present if it speaks the classic protocol.
+    /// Set if the member uses the classic protocol.
     var classic: ClassicSide?
 
-    /// The epoch of the target it has reached; -2 for a static member that is away.
+    /// The member epoch: the target epoch that it has reached, or -2 for a static member that left temporarily.
     var epoch: Int32 = 0
     var previousEpoch: Int32 = 0
     var state = MemberState.stable
     var assigned = PartitionSet()
-    /// What it still has and must give up.
+    /// The partitions that the member still owns and must revoke.
     var revoking = PartitionSet()
-    /// The epoch at which it was given each partition that it has or must give up (KIP-1251).
+    /// The epoch at which each partition in `assigned` or `revoking` was assigned to the member (KIP-1251).
     var since: [PartitionKey: Int32] = [:]
 
-    /// The epoch of a member that has just left for a while, and keeps its place (KIP-345).
+    /// The epoch with which a static member leaves temporarily and keeps its assignment (KIP-345).
     static let awayEpoch: Int32 = -2
     /// The epoch with which a member leaves.
     static let leaveEpoch: Int32 = -1
@@ -50,11 +50,11 @@ struct ConsumerMember: Equatable, Sendable {
 
     var isAway: Bool { epoch == Self.awayEpoch }
 
-    /// What it is told, in the words of its protocol, when it says another epoch than it has.
+    /// The error code, in the member's protocol, for a request with the wrong epoch.
     var staleness: ErrorCode { classic == nil ? .staleMemberEpoch : .illegalGeneration }
 
-    /// Whether it may commit offsets of a partition, though it does not know yet that it has gone on from `old` to a
-    /// newer epoch: nobody else has had the partition since.
+    /// Returns true if the member has owned the partition continuously since epoch `old`. It may then commit offsets
+    /// for the partition with that older epoch.
     func hasHad(_ key: PartitionKey, since old: Int32) -> Bool {
         since[key].map { $0 <= old } ?? false
     }

@@ -1,7 +1,7 @@
 internal import InternalRecords
 internal import Model
 
-/// The records of a consumer group.
+/// Factory methods for the `__consumer_offsets` records of a consumer group.
 enum ConsumerRecords {
     static func group(_ id: Identifier, epoch: Int32, hash: Int64) -> GroupRecord {
         .consumerGroup(
@@ -88,7 +88,7 @@ enum ConsumerRecords {
             })
     }
 
-    /// The records that take a member out.
+    /// Returns the tombstones that remove a member.
     static func removal(_ group: Identifier, _ member: Identifier) -> [GroupRecord] {
         [
             .consumerCurrent(.init(groupID: group, memberID: member), nil),

@@ -1,20 +1,20 @@
 internal import Model
 
-/// A member of a consumer group, by name.
+/// The group ID and member ID that identify a member of a consumer, share or streams group.
 struct ConsumerMemberKey: Hashable, Sendable {
     let group: Identifier
     let member: Identifier
 }
 
-/// What is known of members that is not stored: until when they may be silent, and until when they must have done
-/// what they were told, such as to give up partitions.
+/// The session and rebalance deadlines of members. They are kept in memory only. A rebalance deadline bounds the time
+/// that a member has for a required action, such as revoking partitions.
 struct ConsumerSessions: Sendable {
     private struct Session {
         var deadline: Instant
-        /// When the shard's queue will look at it.
+        /// The due time of the shard timer that will check this session.
         var queuedAt: Instant
 
-        /// False if the queue would look too late then.
+        /// Updates the deadline. Returns false, changing nothing, if the existing timer would fire after it.
         mutating func move(to deadline: Instant) -> Bool {
             guard queuedAt <= deadline else { return false }
             self.deadline = deadline
@@ -25,7 +25,7 @@ struct ConsumerSessions: Sendable {
     private var sessions: [ConsumerMemberKey: Session] = [:]
     private var tasks: [ConsumerMemberKey: (epoch: Int32, deadline: Instant)] = [:]
 
-    /// A member was heard of. Returns when the queue must look, if no entry of it will do.
+    /// Renews a member's session. Returns the due time for a new timer if no existing timer fires early enough.
     mutating func heard(
         _ key: ConsumerMemberKey, at now: Instant, lasting length: Duration
     ) -> Instant? {
@@ -38,13 +38,13 @@ struct ConsumerSessions: Sendable {
     }
 
     enum Verdict: Equatable {
-        /// The session begins anew, lest a removal that cannot be written is the end of it.
+        /// The session expired. It is restarted so that the removal is retried if its write fails.
         case isOver(nextLook: Instant)
         case lookAgain(at: Instant)
         case doesNotCount
     }
 
-    /// The queue looks at a session of `length`.
+    /// Checks a session when its timer fires. `length` is the session timeout.
     mutating func looked(
         at key: ConsumerMemberKey, due: Instant, now: Instant, length: Duration
     ) -> Verdict {
@@ -58,7 +58,7 @@ struct ConsumerSessions: Sendable {
         return .lookAgain(at: session.deadline)
     }
 
-    /// A member has been told something at `epoch`. Returns when the queue must look, if it does not yet.
+    /// Starts a member's rebalance timeout. Returns the timer's due time, or nil if one is running for this epoch.
     mutating func mustAct(
         _ key: ConsumerMemberKey, epoch: Int32, by deadline: Instant
     ) -> Instant? {
@@ -69,14 +69,15 @@ struct ConsumerSessions: Sendable {
 
     mutating func hasActed(_ key: ConsumerMemberKey) { tasks[key] = nil }
 
-    /// Whether a member's time to act is over; it gets another if it is not removed for that.
+    /// Returns true, and clears the deadline, if the member's rebalance timeout has expired. The caller starts a new
+    /// timeout in case the removal fails.
     mutating func isLate(_ key: ConsumerMemberKey, now: Instant) -> Bool {
         guard let known = tasks[key], known.deadline <= now else { return false }
         tasks[key] = nil
         return true
     }
 
-    /// The member is gone.
+    /// Discards the deadlines of a removed member.
     mutating func forget(_ key: ConsumerMemberKey) {
         sessions[key] = nil
         tasks[key] = nil

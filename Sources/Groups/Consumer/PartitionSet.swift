@@ -1,8 +1,8 @@
 public import Model
 
-/// A set of partitions by topic: what a consumer has, or is to have.
+/// A set of partitions grouped by topic ID, used for current and target assignments.
 public struct PartitionSet: Equatable, Sendable {
-    /// Ascending, and none of them empty.
+    /// The partition numbers of each topic, in ascending order. No array is empty.
     public private(set) var byTopic: [TopicID: [Int32]] = [:]
 
     public init() {}
@@ -17,13 +17,13 @@ public struct PartitionSet: Equatable, Sendable {
     public var isEmpty: Bool { byTopic.isEmpty }
     public var count: Int { byTopic.values.reduce(0) { $0 + $1.count } }
 
-    /// Topics in the order of their ids, which is what is written and told.
+    /// The topics sorted by ID, which is the order used in records and responses.
     public var inOrder: [(id: TopicID, partitions: [Int32])] {
         byTopic.sorted { ($0.key.uuid.high, $0.key.uuid.low) < ($1.key.uuid.high, $1.key.uuid.low) }
             .map { ($0.key, $0.value) }
     }
 
-    /// All partitions, in the same order.
+    /// All partitions, sorted by topic ID and partition number.
     public var keys: [PartitionKey] {
         inOrder.flatMap { topic in topic.partitions.map { PartitionKey(topic.id, $0) } }
     }

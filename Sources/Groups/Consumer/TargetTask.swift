@@ -1,7 +1,7 @@
 internal import Metadata
 public import Model
 
-/// A target to be made for a group as it stood: all that it takes, so that it can be made on any thread.
+/// A target assignment computation. It holds a snapshot of all its inputs, so it can run on any thread.
 public struct TargetTask: Sendable {
     private enum Work {
         case partitions(ConsumerGroup, MetadataImage, ConsumerAssignor)
@@ -9,7 +9,7 @@ public struct TargetTask: Sendable {
     }
 
     public let group: Identifier
-    /// Tells it from others of a group of that name.
+    /// Distinguishes this task from other tasks for the same group ID.
     let number: UInt64
     private let work: Work
 
@@ -28,7 +28,7 @@ public struct TargetTask: Sendable {
         work = .tasks(group, plan, choices)
     }
 
-    /// Shares out what there is: the same on every thread and every broker.
+    /// Computes the target assignment. The result is deterministic.
     public func run() -> GroupTarget {
         switch work {
         case .partitions(let group, let image, let assignor):
@@ -39,19 +39,19 @@ public struct TargetTask: Sendable {
     }
 }
 
-/// What the members of a group are to have.
+/// A computed target assignment: partitions for a consumer group or tasks for a streams group.
 public enum GroupTarget: Equatable, Sendable {
     case partitions(TargetShares<PartitionSet>)
     case tasks(TargetShares<StreamsTasks>)
 }
 
-/// What the members of a group are to have at an epoch of it.
+/// The target assignment of each member of a group for one group epoch.
 public struct TargetShares<Share: Equatable & Sendable>: Equatable, Sendable {
     let group: Identifier
     let number: UInt64
     let epoch: Int32
     private var shares: [Identifier: Share] = [:]
-    /// Of static members, who may come back under another id before the target is taken.
+    /// Keyed by instance ID, because a static member may rejoin with a new member ID before the target is applied.
     private var staticShares: [Identifier: Share] = [:]
 
     init(group: Identifier, number: UInt64, epoch: Int32) {
@@ -64,18 +64,18 @@ public struct TargetShares<Share: Equatable & Sendable>: Equatable, Sendable {
         if let instance { staticShares[instance] = share } else { shares[member] = share }
     }
 
-    /// What a member is to have; nil if it was not there when the target was begun.
+    /// Returns a member's target assignment, or nil if it was not in the group when the computation started.
     func share(of member: Identifier, _ instance: Identifier?) -> Share? {
         if let instance { staticShares[instance] } else { shares[member] }
     }
 }
 
-/// The targets that are being made, by group, each with its number.
+/// The target assignment computations in flight, as a task number per group.
 struct TargetsUnderway: Sendable {
     private var making: [Identifier: UInt64] = [:]
     private var next: UInt64 = 1
 
-    /// A number for a target of a group; nil if one is being made.
+    /// Registers a computation and returns its task number, or nil if the group already has one in flight.
     mutating func begin(_ group: Identifier) -> UInt64? {
         guard making[group] == nil else { return nil }
         making[group] = next
@@ -83,7 +83,7 @@ struct TargetsUnderway: Sendable {
         return next
     }
 
-    /// Work on a target has ended. False if its group has ended before.
+    /// Unregisters a computation. Returns false if its group was deleted in the meantime.
     mutating func end(_ group: Identifier, _ number: UInt64) -> Bool {
         guard making[group] == number else { return false }
         making[group] = nil
@@ -113,21 +113,21 @@ extension ConsumerGroup {
         return made
     }
 
-    /// Whether any of the members was there when a target was begun.
+    /// Returns true if any current member was in the group when the computation of `target` started.
     func isAnyone(in target: TargetShares<PartitionSet>) -> Bool {
         members.contains { target.share(of: $0.value.id, $0.value.instanceID) != nil }
     }
 }
 
 extension ConsumerGroup {
-    /// How large a target is: members times the partitions that they share, which is about how long it takes.
+    /// Estimates the cost of computing the target assignment as members times subscribed partitions.
     func targetSize(in image: MetadataImage) -> Int {
         members.count
             * subscribedTopics.reduce(0) { $0 + (image.topic(named: $1)?.partitionCount ?? 0) }
     }
 
-    /// Whether the group's next target is made away from the loop (KIP-1263): a large one is, unless that is
-    /// forbidden.
+    /// Returns true if the group is large enough for its target assignment to be computed off the event loop, and
+    /// offloading is enabled (KIP-1263).
     func isOffloaded(_ image: MetadataImage, _ settings: ConsumerGroupSettings) -> Bool {
         guard !members.isEmpty else { return false }
         let own = image.config("consumer.assignor.offload.enable", of: ConfigResource(.group, id))

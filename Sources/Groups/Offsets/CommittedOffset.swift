@@ -1,19 +1,19 @@
 internal import InternalRecords
 public import Model
 
-/// Where a group stands in a partition.
+/// A group's committed offset for one partition. Kafka's equivalent is `OffsetAndMetadata`.
 public struct CommittedOffset: Equatable, Sendable {
     public let offset: Offset
-    /// The epoch of the last record consumed; `.none` if it was not told.
+    /// The leader epoch of the last consumed record, or `.none` if the client did not provide it.
     public let leaderEpoch: LeaderEpoch
-    /// Whatever the client wanted to keep with it.
+    /// Arbitrary metadata that the client stored with the offset.
     public let metadata: String
     public let committed: Timestamp
-    /// A time of its own, which only old clients give.
+    /// An explicit expiry time. Only old clients set one.
     let expires: Timestamp?
-    /// Zero if it was not known.
+    /// The topic ID, or zero if it was unknown at commit time.
     public let topicID: TopicID
-    /// The later of two has the larger one.
+    /// The replay sequence number. A later commit has a larger number.
     let order: UInt64
 
     init(_ value: OffsetCommitValue, order: UInt64) {
@@ -26,7 +26,7 @@ public struct CommittedOffset: Equatable, Sendable {
         topicID = TopicID(value.topicID)
     }
 
-    /// Whether nobody can want it any more, if it counts from `since`.
+    /// Returns true if the explicit expiry time has passed or, without one, if `retention` has elapsed from `since`.
     func isExpired(since: Timestamp, retention: Duration, at now: Timestamp) -> Bool {
         if let expires { return now >= expires }
         return now - since >= retention

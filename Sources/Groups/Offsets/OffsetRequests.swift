@@ -8,7 +8,7 @@ public struct OffsetEntry: Equatable, Sendable {
     public var offset = Offset.zero
     public var leaderEpoch = LeaderEpoch.none
     public var metadata: String?
-    /// What the broker knows to be wrong with it already, such as an unknown topic.
+    /// An error that the broker found before the request reached the shard, such as an unknown topic.
     public var error = ErrorCode.none
 
     public init(topic: Identifier, topicID: TopicID, partition: Int32) {
@@ -18,14 +18,14 @@ public struct OffsetEntry: Equatable, Sendable {
     }
 }
 
-/// Offsets that a client commits.
+/// An OffsetCommit or TxnOffsetCommit request.
 public struct OffsetCommit: Equatable, Sendable {
     public let groupID: Identifier
     public let claim: MemberClaim
     public var entries: [OffsetEntry] = []
-    /// How long the client wants them kept; nil for the broker's own time.
+    /// The retention time that the client requested, or nil for the broker default.
     public var retention: Duration?
-    /// The client knows the errors of the consumer protocol.
+    /// True if the request version supports the member epochs and error codes of the consumer protocol.
     public var knowsEpochs = true
 
     public init(_ groupID: Identifier, _ claim: MemberClaim) {

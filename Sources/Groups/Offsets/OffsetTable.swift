@@ -1,29 +1,29 @@
 internal import InternalRecords
 internal import Model
 
-/// The committed offsets of all groups of a shard, and those of transactions that go on.
+/// The committed offsets of all groups in a shard, and the pending offsets of open transactions.
 struct OffsetTable: Sendable {
     typealias Partitions = [Int32: CommittedOffset]
     typealias Topics = [Identifier: Partitions]
 
     private var groups: [Identifier: Topics] = [:]
     private var pending = PendingOffsets()
-    /// Offsets of all groups that are committed.
+    /// The number of committed offsets across all groups.
     private(set) var count = 0
-    /// Records of offsets so far, which tells the later of two.
+    /// The number of offset records replayed so far. It provides `CommittedOffset.order`.
     private var replayed: UInt64 = 0
 
-    /// The groups that have offsets, committed or in a transaction, in the order of their names.
+    /// The sorted IDs of the groups that have committed or pending offsets.
     var groupIDs: [Identifier] { Set(groups.keys).union(pending.groupIDs).sorted() }
 
-    /// Whether a group has offsets, committed or in a transaction.
+    /// Returns true if the group has committed or pending offsets.
     func has(_ group: Identifier) -> Bool { groups[group] != nil || pending.has(group) }
 
     func offset(of group: Identifier, _ topic: Identifier, _ partition: Int32) -> CommittedOffset? {
         groups[group]?[topic]?[partition]
     }
 
-    /// All of a group that are committed, in the order of topics and partitions.
+    /// Returns a group's committed offsets, sorted by topic and partition.
     func entries(of group: Identifier) -> [(key: OffsetCommitKey, value: CommittedOffset)] {
         (groups[group] ?? [:]).sorted { $0.key < $1.key }.flatMap { topic, partitions in
             partitions.sorted { $0.key < $1.key }.map { number, value in
@@ -34,15 +34,15 @@ struct OffsetTable: Sendable {
 
     // MARK: Transactions
 
-    /// Whether a transaction that goes on may change where a group stands.
+    /// Returns true if an open transaction has a pending offset for this group and partition.
     func isPending(_ group: Identifier, _ topic: Identifier, _ partition: Int32) -> Bool {
         pending.has(group, TopicPartition(topic, partition))
     }
 
-    /// Whether a transaction that goes on has offsets of a group.
+    /// Returns true if an open transaction has any pending offset for this group.
     func isPending(_ group: Identifier) -> Bool { pending.has(group) }
 
-    /// The tombstones of what a group has, committed or in a transaction: of some topics, or of all (nil).
+    /// Returns tombstones for a group's committed and pending offsets in `topics`, or in all topics if nil.
     func tombstones(of group: Identifier, topics: Set<Identifier>? = nil) -> [GroupRecord] {
         var places = Set(pending.places(of: group))
         for (topic, partitions) in groups[group] ?? [:] {
@@ -53,13 +53,13 @@ struct OffsetTable: Sendable {
         }
     }
 
-    /// A transaction is over. Returns the groups that it had offsets of, in the order of their names.
+    /// Commits or discards a producer's pending offsets. Returns the sorted IDs of the affected groups.
     mutating func ended(_ producer: ProducerID, isCommit: Bool) -> [Identifier] {
         let taken = pending.take(producer)
         if isCommit {
             for entry in taken {
                 let place = entry.place
-                // What was committed since, without a transaction, is newer.
+                // Keep an offset that was written to the log after this pending one.
                 let known = offset(of: entry.group, place.topic, place.partition)
                 if let known, known.order > entry.offset.order { continue }
                 set(entry.offset, of: entry.group, place)
@@ -70,7 +70,7 @@ struct OffsetTable: Sendable {
 
     // MARK: Replay
 
-    /// - Parameter transaction: whose it is, if the record is of a transaction.
+    /// - Parameter transaction: The producer ID, if the record is transactional.
     mutating func replay(
         _ key: OffsetCommitKey, _ value: OffsetCommitValue?, in transaction: ProducerID? = nil
     ) {

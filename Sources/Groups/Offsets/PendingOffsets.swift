@@ -1,7 +1,6 @@
 internal import Model
 
-/// Offsets that producers have committed in transactions that go on (KIP-98, 447). They count when these are
-/// committed.
+/// The offsets written in open transactions (KIP-98, KIP-447). They take effect when their transaction commits.
 struct PendingOffsets: Sendable {
     struct Entry {
         let group: Identifier
@@ -10,7 +9,7 @@ struct PendingOffsets: Sendable {
     }
 
     private var byProducer: [ProducerID: [Identifier: [TopicPartition: CommittedOffset]]] = [:]
-    /// Whose transactions are about a place of a group.
+    /// The producers that have a pending offset, by group and partition.
     private var producers: [Identifier: [TopicPartition: Set<ProducerID>]] = [:]
 
     var groupIDs: [Identifier] { Array(producers.keys) }
@@ -21,7 +20,7 @@ struct PendingOffsets: Sendable {
         producers[group]?[place] != nil
     }
 
-    /// Places that transactions are about, in no order.
+    /// Returns the partitions for which the group has pending offsets, in no particular order.
     func places(of group: Identifier) -> [TopicPartition] {
         producers[group].map { Array($0.keys) } ?? []
     }
@@ -34,7 +33,7 @@ struct PendingOffsets: Sendable {
         producers[group, default: [:]][place, default: []].insert(producer)
     }
 
-    /// A place is gone, whatever any transaction says of it.
+    /// Discards the pending offsets of all producers for this group and partition.
     mutating func forget(_ group: Identifier, _ place: TopicPartition) {
         guard let those = producers[group]?.removeValue(forKey: place) else { return }
         if producers[group]?.isEmpty == true { producers[group] = nil }
@@ -45,7 +44,7 @@ struct PendingOffsets: Sendable {
         }
     }
 
-    /// A producer's transaction is over: takes out what it said, in the order of groups and places.
+    /// Removes and returns a producer's pending offsets, sorted by group and partition.
     mutating func take(_ producer: ProducerID) -> [Entry] {
         guard let groups = byProducer.removeValue(forKey: producer) else { return [] }
         var taken: [Entry] = []

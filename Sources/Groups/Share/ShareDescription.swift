@@ -1,6 +1,6 @@
 public import Model
 
-/// A share group as an admin client sees it.
+/// The description of a share group in a ShareGroupDescribe response.
 public struct ShareDescription: Equatable, Sendable {
     public struct Member: Equatable, Sendable {
         public let id: Identifier

@@ -2,8 +2,8 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// A share group as it will be: records gather, and each is replayed on a copy, so that what is decided next sees it.
-/// The group itself changes when the household has appended the records.
+/// A working copy of a share group that collects records to write. Each record is replayed on the copy, so later
+/// decisions see its result. The real group changes only after the driver appends the records.
 struct ShareDraft {
     private(set) var group: ShareGroup
     private(set) var records: [GroupRecord] = []
@@ -15,8 +15,8 @@ struct ShareDraft {
         group.replay(record)
     }
 
-    /// The group's members or subscriptions have changed, or what can be assigned: a new epoch, and a target for it as
-    /// soon as the last one is old enough.
+    /// Bumps the group epoch after a change of members, subscriptions or assignable partitions. The new target
+    /// assignment is computed once the assignment interval has elapsed.
     mutating func bump(_ image: MetadataImage, _ turn: inout Turn) {
         let epoch = group.epoch == .max ? 1 : group.epoch + 1
         let hash = group.hash(of: group.assignable(in: image))
@@ -24,7 +24,7 @@ struct ShareDraft {
         retargetIfDue(image, &turn)
     }
 
-    /// The same if what can be assigned has changed.
+    /// Bumps the group epoch if the group has members and its assignable partitions have changed.
     mutating func bumpIfChanged(_ image: MetadataImage, _ turn: inout Turn) {
         guard !group.members.isEmpty,
             group.hash(of: group.assignable(in: image)) != group.assignableHash
@@ -32,8 +32,8 @@ struct ShareDraft {
         bump(image, &turn)
     }
 
-    /// Makes the target of the present epoch if there is none yet and the last one is old enough, or gives nobody
-    /// anything; if not, the shard is woken when it is (KIP-1263).
+    /// Computes the target assignment for the current epoch if it is missing. If the assignment interval has not
+    /// elapsed yet, sets a timer instead (KIP-1263). The interval does not apply if the previous target is empty.
     mutating func retargetIfDue(_ image: MetadataImage, _ turn: inout Turn) {
         guard group.epoch > group.targetEpoch else { return }
         let wait = group.isIdle ? .zero : group.timeToTarget(image, turn)
@@ -60,7 +60,7 @@ struct ShareDraft {
 }
 
 extension ShareGroup {
-    /// How long the next target has to wait.
+    /// Returns the time until the assignment interval allows the next target assignment.
     func timeToTarget(_ image: MetadataImage, _ turn: Turn) -> Duration {
         MemberTimes(of: id, image, turn.settings.share).timeToTarget(
             after: targetTime, at: turn.time)

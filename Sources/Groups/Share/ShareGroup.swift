@@ -2,20 +2,20 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// A share group (KIP-932): several members may have the same partition, and each record goes to one of them.
+/// A share group (KIP-932). Several members may be assigned the same partition, and each record goes to one of them.
 ///
-/// So nobody has to give anything up before another can begin: a member goes to its target at once. What keeps track of
-/// the records are the share coordinators; a partition is assigned once its state is set up there (see `ShareStates`).
+/// No revocation is needed, so a member moves to its target assignment immediately. Share coordinators store the
+/// delivery state of records, and a partition is assigned only after that state is initialized (see `ShareStates`).
 ///
-/// A copy costs the same whatever the group's size: each decision is made on one (see `ShareDraft`).
+/// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `ShareDraft`).
 struct ShareGroup: Sendable {
     let id: Identifier
     var epoch: Int32 = 0
-    /// What could be assigned at this epoch.
+    /// The hash of the assignable partitions at this epoch.
     var assignableHash: Int64 = 0
     var members = PersistentMap<Identifier, ShareMember>()
     var targetEpoch: Int32 = 0
-    /// When the target was made.
+    /// The time at which the target assignment was computed.
     var targetTime: Timestamp?
     var target = PersistentMap<Identifier, PartitionSet>()
     var states = ShareStates()
@@ -33,17 +33,17 @@ struct ShareGroup: Sendable {
     /// The topics that any member subscribes to. Sorted.
     var subscribedTopics: [Identifier] { Set(members.values.flatMap(\.topics)).sorted() }
 
-    /// Whether nobody has anything, so that nobody is disturbed.
+    /// True if the target assigns no partitions, so a new target would disrupt no member.
     var isIdle: Bool { target.allSatisfy { $0.value.isEmpty } }
 
-    /// Partitions subscribed to whose states are set up.
+    /// Returns the subscribed partitions whose share state is initialized.
     func assignable(in image: MetadataImage) -> PartitionSet {
         let topics = Set(
             subscribedTopics.compactMap { image.topic(named: $0) }.map(\.id))
         return states.initialized.inTopics(where: topics.contains)
     }
 
-    /// Partitions that have no state yet.
+    /// Returns the partitions of `topics` whose share state is not initialized yet.
     func partitionsWithoutState(of topics: [Identifier], in image: MetadataImage) -> PartitionSet {
         var missing = PartitionSet()
         for topic in topics.compactMap({ image.topic(named: $0) }) {
@@ -55,7 +55,7 @@ struct ShareGroup: Sendable {
         return missing
     }
 
-    /// What can be assigned, in one number: FNV-1a over ids and partitions.
+    /// Returns an FNV-1a hash of the topic IDs and partition numbers in `assignable`.
     func hash(of assignable: PartitionSet) -> Int64 {
         var hash: UInt64 = 0xcbf2_9ce4_8422_2325
         func mix(_ number: UInt64) { hash = (hash ^ number) &* 0x100_0000_01b3 }
@@ -67,8 +67,8 @@ struct ShareGroup: Sendable {
         return Int64(bitPattern: hash)
     }
 
-    /// The member at the target's epoch, with what it is to have of the topics that it subscribes to: the target may be
-    /// from before it left one.
+    /// Returns the member moved to the target epoch and assignment. Topics that it no longer subscribes to are left
+    /// out, because the target may predate the subscription change.
     func settled(_ member: ShareMember, _ image: MetadataImage) -> ShareMember {
         var next = member
         let named = Set(member.topics)
@@ -105,7 +105,7 @@ struct ShareGroup: Sendable {
                 PartitionSet($0.topicPartitions.map { (TopicID($0.topicID), $0.partitions) })
             }
         case .current(let key, let value):
-            // Compaction may have left what it has before what it says of itself.
+            // After compaction, this record may precede the member's metadata record.
             let known = members[key.memberID]
             guard var member = known ?? value.map({ _ in ShareMember(id: key.memberID) }) else {
                 return

@@ -2,24 +2,24 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The share groups of a shard, as their records say.
+/// The share groups of a shard: the state replayed from records, plus in-memory sessions and pending work.
 struct ShareGroups: Sendable {
     private(set) var groups: [Identifier: ShareGroup] = [:]
     var sessions = ConsumerSessions()
-    /// Groups that may need another target, which could not be written.
+    /// Groups whose assignable partitions changed and whose epoch bump has not been written yet.
     private var stale: Set<Identifier> = []
-    /// What share coordinators were asked to do and have not answered, by group.
+    /// The share coordinator requests in flight, by group.
     private var underway: [Identifier: [Errand]] = [:]
     private var nextTask: UInt64 = 0
     private var deleted = DeletedShareGroups()
-    /// Rebalances that wait for their target. Not stored.
+    /// The rebalances that wait for their target assignment. Kept in memory only.
     private var open: [Identifier: OpenRebalance] = [:]
 
     private struct Errand {
         let number: UInt64
         let partitions: PartitionSet
         let began: Instant
-        /// When the same may be asked for again.
+        /// The time after which the request may be retried.
         let deadline: Instant
     }
 
@@ -49,14 +49,15 @@ struct ShareGroups: Sendable {
         groups.values.reduce(into: [:]) { $0[$1.state, default: 0] += 1 }
     }
 
-    // MARK: What goes on
+    // MARK: Pending work
 
-    /// The group's partitions must be looked at again with the next heartbeat.
+    /// Marks the group stale, so that the next heartbeat checks its assignable partitions again.
     mutating func refresh(_ group: Identifier) { stale.insert(group) }
 
     func mustRefresh(_ group: Identifier) -> Bool { stale.contains(group) }
 
-    /// The group is to be as `draft`: a rebalance begins with a new epoch, and ends with its target.
+    /// Tracks a rebalance, which starts with an epoch bump and ends with the target assignment for that epoch. Returns
+    /// its summary if `draft` completes it.
     mutating func rebalanced(
         to draft: ShareGroup, _ cause: Rebalance.Cause, _ member: Identifier, _ turn: Turn
     ) -> Rebalance? {
@@ -68,14 +69,14 @@ struct ShareGroups: Sendable {
             at: turn.now, generation: draft.epoch, members: draft.members.count)
     }
 
-    /// A number for something that share coordinators are to do.
+    /// Returns a unique number for a `ShareStateTask`.
     mutating func number() -> UInt64 {
         defer { nextTask += 1 }
         return nextTask
     }
 
     mutating func began(_ task: ShareStateTask, _ turn: Turn) {
-        // States for members are set up once, however often that is asked for. Other changes must be over.
+        // Initialization for an assignment is idempotent and may be retried. Other changes must complete first.
         let isRepeatable = task.purpose == .assignment && task.change != .delete
         let errand = Errand(
             number: task.number, partitions: task.partitions, began: turn.now,
@@ -89,19 +90,19 @@ struct ShareGroups: Sendable {
         if underway[task.group]?.isEmpty == true { underway[task.group] = nil }
     }
 
-    /// Partitions whose states share coordinators are changing for a group. What they take too long to set up does not
-    /// count: it is asked for again.
+    /// Returns the group's partitions that have a share coordinator request in flight. Initializations past their retry
+    /// deadline are excluded, so that they are sent again.
     func beingChanged(for group: Identifier, at now: Instant) -> PartitionSet {
         (underway[group] ?? []).reduce(PartitionSet()) {
             $1.deadline > now ? $0.union($1.partitions) : $0
         }
     }
 
-    /// Whether share coordinators still have something to do for a group: in which order they would do more, nobody
-    /// knows.
+    /// Returns true if the group has a share coordinator request in flight. A second request could be applied in either
+    /// order relative to it.
     func isUnderway(_ group: Identifier) -> Bool { underway[group] != nil }
 
-    /// Whether something that was begun since `time` is being set up: it will be there soon.
+    /// Returns true if a request in flight started at or after `time`, and is therefore expected to complete soon.
     func expectsStates(for group: Identifier, since time: Instant) -> Bool {
         underway[group]?.contains { $0.began >= time } ?? false
     }
@@ -122,12 +123,12 @@ struct ShareGroups: Sendable {
             sessions.forget(ConsumerMemberKey(group: id, member: key.memberID))
         default: break
         }
-        // Compaction may leave anything before the group's own record, and a group may have none.
+        // After compaction, any record may precede the group metadata record, and a group may not have one at all.
         if groups[id] == nil, record.hasValue { groups[id] = ShareGroup(id: id) }
         groups[id]?.replay(record)
     }
 
-    /// The records that end a group, members first.
+    /// Returns the tombstones that delete a group, starting with those of its members.
     func tombstones(of id: Identifier) -> [GroupRecord] {
         guard let group = groups[id] else { return [] }
         let members = group.membersInOrder.flatMap { ShareRecords.removal(id, $0.id) }

@@ -1,13 +1,13 @@
 public import Model
 
-/// A heartbeat of a member of a share group: it joins, stays, or leaves (KIP-932). It is answered as one of a consumer
-/// group.
+/// A ShareGroupHeartbeat request (KIP-932). A member uses it to join, renew its session or leave. The response is a
+/// `ConsumerHeartbeatReply`.
 public struct ShareHeartbeat: Equatable, Sendable {
     public let groupID: Identifier
     public var memberID: Identifier = ""
     public var epoch: Int32 = 0
     public var client = GroupClient(id: "", host: "")
-    /// Nil where it has not changed, as in all that follow.
+    /// The member's rack. This field and `topics` are nil if unchanged since the last heartbeat.
     public var rackID: Identifier?
     public var topics: [Identifier]?
 
@@ -18,10 +18,10 @@ public struct ShareHeartbeat: Equatable, Sendable {
 
     var isJoining: Bool { epoch == 0 }
 
-    /// Everything is said, so everything is answered.
+    /// True for a full request, to which the response always includes the assignment.
     var isFull: Bool { isJoining || topics != nil }
 
-    /// What is wrong with the request whatever the group; nil if nothing is.
+    /// The error response if the request is invalid regardless of group state; otherwise nil.
     var fault: ConsumerHeartbeatReply? {
         func invalid(_ text: String) -> ConsumerHeartbeatReply { .failure(.invalidRequest, text) }
         if memberID.isEmpty { return invalid("MemberId can't be empty.") }

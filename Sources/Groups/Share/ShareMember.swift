@@ -5,23 +5,23 @@ struct ShareMember: Equatable, Sendable {
     let id: Identifier
     var rackID: Identifier?
     var client = GroupClient(id: "", host: "")
-    /// Sorted.
+    /// The subscribed topic names, sorted.
     var topics: [Identifier] = []
     var epoch: Int32 = 0
-    /// Before `epoch`: the answer that told of that may have been lost.
+    /// The epoch before `epoch`. It is still accepted, because the response with the new epoch may have been lost.
     var previousEpoch: Int32 = 0
     var assigned = PartitionSet()
 
     init(id: Identifier) { self.id = id }
 
-    /// Takes over what a heartbeat says anew.
+    /// Applies the fields that the heartbeat sets.
     mutating func update(_ request: ShareHeartbeat) {
         if let rack = request.rackID { rackID = rack }
         if let names = request.topics { topics = Set(names).sorted() }
         client = request.client
     }
 
-    /// Whether the member is where it says.
+    /// Throws FENCED_MEMBER_EPOCH unless the member is joining or sends its current or previous epoch.
     func check(_ request: ShareHeartbeat) throws(ConsumerFault) {
         guard !request.isJoining, request.epoch != epoch, request.epoch != previousEpoch else {
             return

@@ -1,7 +1,7 @@
 internal import InternalRecords
 internal import Model
 
-/// The records of a share group.
+/// Factory methods for the `__consumer_offsets` records of a share group.
 enum ShareRecords {
     static func group(_ id: Identifier, epoch: Int32, hash: Int64) -> ShareGroupRecord {
         .group(
@@ -41,7 +41,7 @@ enum ShareRecords {
         var value = ShareGroupCurrentMemberAssignmentValue()
         value.memberEpoch = member.epoch
         value.previousMemberEpoch = member.previousEpoch
-        // A member has what it is given at once: there is no other state.
+        // Share group members have no revocation phase, so they are always stable.
         value.state = MemberState.stable.rawValue
         value.assignedPartitions = member.assigned.inOrder.map {
             .init(topicID: $0.id.uuid, partitions: $0.partitions)
@@ -54,7 +54,7 @@ enum ShareRecords {
         .states(ShareGroupStatePartitionMetadataKey(groupID: group), states.stored)
     }
 
-    /// The records that take a member out.
+    /// Returns the tombstones that remove a member.
     static func removal(_ group: Identifier, _ member: Identifier) -> [ShareGroupRecord] {
         [
             .current(.init(groupID: group, memberID: member), nil),

@@ -1,31 +1,31 @@
 internal import Coordination
 public import Model
 
-/// What share coordinators are to do for a group, and who waits for it. The household has them do it and tells
-/// `GroupShard.statesChanged`.
+/// A request to the share coordinators to initialize or delete a group's share state. The driver sends it and reports
+/// the result to `GroupShard.statesChanged`.
 public struct ShareStateTask: Equatable, Sendable {
     public enum Change: Equatable, Sendable {
-        /// Set states up. A partition without a start offset begins where the group's `share.auto.offset.reset` says
-        /// when it is first read.
+        /// Initializes share state. For a partition without a start offset, the group's `share.auto.offset.reset`
+        /// determines the offset at the first fetch.
         case initialize(stateEpoch: Int32, startOffsets: [PartitionKey: Offset])
         case delete
     }
 
-    /// Part of a request that waits for the answer.
+    /// One topic or partition of the admin request that waits for this task.
     enum Part: Equatable, Sendable {
-        /// It was not asked of anybody.
+        /// The result is already known, and no share coordinator was contacted.
         case settled(ErrorCode)
         case partition(PartitionKey)
-        /// It fails if any of the topic's partitions does.
+        /// A topic, which fails if any of its partitions fails.
         case topic(TopicID)
     }
 
     enum Purpose: Equatable, Sendable {
-        /// Members subscribe to the partitions.
+        /// The state is needed to assign the partitions to subscribed members.
         case assignment
-        /// Somebody alters or deletes offsets, and is told a code for each part.
+        /// An admin client alters or deletes offsets. Its response has one error code per part.
         case offsets(Ticket, [Part])
-        /// Somebody deletes the group.
+        /// An admin client deletes the group.
         case groupDeletion(Ticket)
     }
 
@@ -33,6 +33,6 @@ public struct ShareStateTask: Equatable, Sendable {
     public let partitions: PartitionSet
     public let change: Change
     let purpose: Purpose
-    /// Tells it from others of the same group.
+    /// Distinguishes this task from other tasks of the same group.
     let number: UInt64
 }

@@ -2,20 +2,21 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// Of which partitions the share coordinators keep a state for a group, as far as the group knows (KIP-932).
+/// A share group's record of which partitions have state in the share coordinators (KIP-932). It is stored as
+/// `ShareGroupStatePartitionMetadata`.
 ///
 /// ```
-///   wanted by a member ─► initializing ─► initialized ─► deleting ─► gone
+///   subscribed ─► initializing ─► initialized ─► deleting ─► deleted
 /// ```
 ///
-/// What is initialized can be assigned. Where the offsets of a group are altered, its partitions are both initialized
-/// and initializing anew.
+/// Only initialized partitions can be assigned. While a group's offsets are being altered, a partition can be both
+/// initialized and initializing.
 struct ShareStates: Equatable, Sendable {
     private(set) var initializing = PartitionSet()
     private(set) var initialized = PartitionSet()
-    /// Topics that lose the states of all their partitions.
+    /// The topics whose share state is being deleted for all partitions.
     private(set) var deleting: Set<TopicID> = []
-    /// What the topics are called, for people who read the log.
+    /// The topic names, stored to make the log readable.
     private var names: [TopicID: Identifier] = [:]
 
     init() {}
@@ -52,12 +53,12 @@ struct ShareStates: Equatable, Sendable {
 
     private func name(of topic: TopicID) -> Identifier { names[topic] ?? "<UNKNOWN>" }
 
-    /// Everything there is, or may be, a state of.
+    /// All partitions that are initialized or initializing.
     var all: PartitionSet { initialized.union(initializing) }
 
-    /// Where the group begins in those of `partitions` that came to a topic which it reads already: by its setting it
-    /// might skip what was written before it noticed them (KAFKA-20742). They have higher numbers than those it knows:
-    /// lower ones are missing because their states could not be set up at first.
+    /// Returns start offset zero for partitions that were added to a topic that the group already consumes. With
+    /// `share.auto.offset.reset`, the group could skip records produced before it discovered them (KAFKA-20742). Only
+    /// partitions above the highest initialized one count as added; lower ones failed an earlier initialization.
     func startOffsets(of partitions: PartitionSet) -> [PartitionKey: Offset] {
         var offsets: [PartitionKey: Offset] = [:]
         for key in partitions.keys {
@@ -67,9 +68,9 @@ struct ShareStates: Equatable, Sendable {
         return offsets
     }
 
-    // MARK: What becomes of them
+    // MARK: Transitions
 
-    /// States of `partitions` are being set up.
+    /// Marks `partitions` as initializing.
     mutating func begin(_ partitions: PartitionSet, _ image: MetadataImage) {
         initializing = initializing.union(partitions)
         for topic in partitions.topics {
@@ -78,29 +79,29 @@ struct ShareStates: Equatable, Sendable {
         }
     }
 
-    /// States of `partitions` were set up, if they are still wanted.
+    /// Marks `partitions` as initialized, if they are still initializing.
     mutating func complete(_ partitions: PartitionSet) {
         let done = partitions.intersection(initializing)
         initialized = initialized.union(done)
         initializing = initializing.subtracting(done)
     }
 
-    /// States of `partitions` could not be set up.
+    /// Removes `partitions` from the initializing set after a failure.
     mutating func giveUp(_ partitions: PartitionSet) {
         initializing = initializing.subtracting(partitions)
     }
 
-    /// The states of `topics` are being deleted.
+    /// Marks the share state of `topics` as being deleted.
     mutating func beginDeleting(_ topics: Set<TopicID>) {
         initialized = initialized.inTopics { !topics.contains($0) }
         initializing = initializing.inTopics { !topics.contains($0) }
         deleting.formUnion(topics)
     }
 
-    /// The states of `topics` are gone.
+    /// Records that the share state of `topics` has been deleted.
     mutating func completeDeleting(_ topics: Set<TopicID>) { deleting.subtract(topics) }
 
-    /// `topics` are gone, and their states with them.
+    /// Removes all entries for topics that were deleted from the cluster.
     mutating func forget(_ topics: Set<TopicID>) {
         beginDeleting(topics)
         completeDeleting(topics)

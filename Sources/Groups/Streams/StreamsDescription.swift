@@ -2,7 +2,7 @@ public import InternalRecords
 internal import Metadata
 public import Model
 
-/// A streams group as an admin client sees it.
+/// The description of a streams group in a StreamsGroupDescribe response.
 public struct StreamsDescription: Equatable, Sendable {
     public struct Member: Equatable, Sendable {
         public let id: Identifier
@@ -27,7 +27,7 @@ public struct StreamsDescription: Equatable, Sendable {
     public let state: String
     public let epoch: Int32
     public let targetEpoch: Int32
-    /// With the partitions of the topics that the application keeps for itself, if these are known.
+    /// The group's topology, including the partition counts of internal topics if they are known.
     public let topology: StreamsGroupTopologyValue?
     public let members: [Member]
 
@@ -65,7 +65,8 @@ extension StreamsGroupTopologyValue {
 }
 
 extension StreamsGroup {
-    /// What is to be found where, for interactive queries: one entry for each member that says where it is.
+    /// Returns the partitions served at each member's endpoint, for interactive queries. Members without an endpoint
+    /// are omitted.
     func endpoints(_ image: MetadataImage) -> [EndpointPartitions] {
         membersInOrder.compactMap { member in
             member.endpoint.map {
@@ -78,7 +79,7 @@ extension StreamsGroup {
         }
     }
 
-    /// The partitions that tasks read, by the names of their topics.
+    /// Returns the input partitions of `tasks`, sorted by topic name.
     private func inputs(
         of tasks: Set<TaskID>, _ image: MetadataImage
     ) -> [EndpointPartitions.Topic] {

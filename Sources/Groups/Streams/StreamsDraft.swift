@@ -2,13 +2,13 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// A streams group as it will be: records gather, and each is replayed on a copy, so that what is decided next sees it.
-/// The group itself changes when the household has appended the records.
+/// A working copy of a streams group that collects records to write. Each record is replayed on the copy, so later
+/// decisions see its result. The real group changes only after the driver appends the records.
 struct StreamsDraft {
     private(set) var group: StreamsGroup
     private(set) var records: [GroupRecord]
 
-    /// - Parameter records: what must be written before the group's own records.
+    /// - Parameter records: Records to write before the group's own records.
     init(_ group: StreamsGroup, after records: [GroupRecord] = []) {
         self.group = group
         self.records = records
@@ -19,13 +19,13 @@ struct StreamsDraft {
         group.replay(record)
     }
 
-    /// The first member brings the topology of the group; the others must run the same, or an older one. Returns
-    /// whether the group has another one now.
+    /// Stores the topology of the group's first member. Later members must send the same topology or one with an older
+    /// epoch. Returns true if the group's topology changed.
     mutating func take(_ topology: StreamsGroupTopologyValue?) throws(ConsumerFault) -> Bool {
         guard let topology else { return false }
         if let known = group.topology {
             guard known.epoch <= topology.epoch, !known.isSame(as: topology) else { return false }
-            // An application that was stopped as a whole may come back changed.
+            // An application may change its topology only after all of its members have stopped.
             guard group.members.isEmpty else {
                 throw ConsumerFault(.invalidRequest, "Topology updates are not supported yet.")
             }
@@ -34,10 +34,10 @@ struct StreamsDraft {
         return true
     }
 
-    /// The group's members, topology or topics have changed, or by what its tasks are shared out: a new epoch.
+    /// Bumps the group epoch after a change of members, topology, topics or assignment configuration.
     mutating func bump(_ plan: TopologyPlan, _ image: MetadataImage, _ choices: StreamsChoices) {
         var next = group
-        // Members that wait for the first target are at epoch 1, and this one comes after.
+        // Group epochs start at 2, because members that wait for the first target assignment use epoch 1.
         next.epoch = group.epoch == .max || group.epoch == 0 ? 2 : group.epoch + 1
         next.metadataHash = group.hash(of: image)
         next.validatedEpoch = plan.validatedEpoch
@@ -45,7 +45,7 @@ struct StreamsDraft {
         add(StreamsRecords.group(next))
     }
 
-    /// A target is made: what it changes is written.
+    /// Adds records for the member targets that changed, followed by the target epoch record.
     mutating func take(_ target: TargetShares<StreamsTasks>, _ turn: Turn) {
         for member in group.membersInOrder {
             let share = target.share(of: member.id, member.instanceID) ?? StreamsTasks()
@@ -55,7 +55,7 @@ struct StreamsDraft {
         add(StreamsRecords.target(group.id, epoch: target.epoch, at: turn.time))
     }
 
-    /// A static member has come back, under another id perhaps: it has what it had.
+    /// Transfers a static member's metadata, assignment and target to the member ID with which it rejoined.
     mutating func handOver(_ old: StreamsMember, to id: Identifier) {
         let target = group.target[old.id] ?? StreamsTasks()
         if old.id != id {
@@ -69,7 +69,7 @@ struct StreamsDraft {
 }
 
 extension StreamsMember {
-    /// The same static member under another id.
+    /// Returns a copy of this static member with a new member ID.
     fileprivate func successor(_ id: Identifier) -> StreamsMember {
         var next = StreamsMember(id: id)
         next.instanceID = instanceID
@@ -87,7 +87,7 @@ extension StreamsMember {
 }
 
 extension StreamsGroupTopologyValue {
-    /// The order of the parts does not matter.
+    /// Compares two topologies, ignoring the order of their subtopologies.
     fileprivate func isSame(as other: Self) -> Bool {
         func sorted(_ parts: [Subtopology]) -> [Subtopology] {
             parts.sorted { $0.subtopologyID < $1.subtopologyID }
@@ -96,11 +96,11 @@ extension StreamsGroupTopologyValue {
     }
 }
 
-/// By what the tasks of a group are shared out: what it has set for itself, or else what the broker says.
+/// The task assignment configuration of a streams group: its own overrides, or else the broker defaults.
 struct StreamsChoices: Equatable {
-    /// Copies of the state of each task.
+    /// The number of standby replicas for each stateful task.
     let standbys: Int
-    /// Names of the clients' tags by which the copies are spread.
+    /// The client tag keys across which standby replicas are spread.
     let tags: [Identifier]
 
     init(of group: Identifier, _ image: MetadataImage, _ settings: StreamsGroupSettings) {
@@ -112,7 +112,7 @@ struct StreamsChoices: Equatable {
             .map { $0.split(separator: ",").map { Identifier(String($0)) } } ?? settings.tags
     }
 
-    /// As a group stores them, so that it notices when they change.
+    /// The configuration as stored in the group metadata record, which lets the coordinator detect changes.
     var stored: [Identifier: Identifier] {
         var all: [Identifier: Identifier] = ["num.standby.replicas": "\(standbys)"]
         if !tags.isEmpty {

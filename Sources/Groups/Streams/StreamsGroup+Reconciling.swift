@@ -1,15 +1,16 @@
 internal import Metadata
 internal import Model
 
-/// How a member walks from what it has to what it is to have.
+/// Reconciliation of a member's current tasks with its target assignment.
 extension StreamsGroup {
-    /// The member's next step, given what it says it has (nil: nothing new).
+    /// Returns the member after its next reconciliation step. `owned` is the set of tasks that the member reports, or
+    /// nil if unchanged.
     func next(for member: StreamsMember, owned: StreamsTasks?) -> StreamsMember {
         switch member.state {
         case .stable:
             return member.epoch == reachableEpoch ? member : step(member, owned)
         case .unrevoked:
-            // Nothing else moves until it says that it has given up what it must.
+            // The member's assignment does not change until it confirms the revocation.
             guard let owned, owned.isDisjoint(with: member.revoking) else { return member }
             var free = member
             if free.epoch < reachableEpoch {
@@ -22,7 +23,7 @@ extension StreamsGroup {
         }
     }
 
-    /// The epoch that members go to: until there is a first target, a member that joins has nothing, and epoch 1.
+    /// The epoch that members advance to. Before the first target assignment, members have epoch 1 and no tasks.
     private var reachableEpoch: Int32 { max(targetEpoch, 1) }
 
     private func step(_ member: StreamsMember, _ owned: StreamsTasks?) -> StreamsMember {
@@ -54,8 +55,9 @@ extension StreamsGroup {
         return next
     }
 
-    /// Whether a member can be given a task: nobody else processes it, if it is to, and no other thread of its process
-    /// has it. What it has itself in another role it must have given up.
+    /// Returns true if the task can be assigned to the member now. No other thread of its process may have the task,
+    /// and an active task must not be active on another member. If the member has the task in another role, it must
+    /// have revoked it.
     private func isFree(
         _ task: TaskID, asActive: Bool, for member: StreamsMember, _ owned: StreamsTasks?
     ) -> Bool {

@@ -1,9 +1,9 @@
 internal import Metadata
 internal import Model
 
-/// How the tasks of a group are shared out.
+/// Computation of a streams group's target assignment.
 extension StreamsGroup {
-    /// What the members are to have at the present epoch.
+    /// Computes the target assignment for the current group epoch.
     func target(
         _ plan: TopologyPlan, _ choices: StreamsChoices, _ number: UInt64 = 0
     ) -> TargetShares<StreamsTasks> {
@@ -22,13 +22,13 @@ extension StreamsGroup {
         return made
     }
 
-    /// Whether any of the members was there when a target was begun.
+    /// Returns true if any current member was in the group when the computation of `target` started.
     func isAnyone(in target: TargetShares<StreamsTasks>) -> Bool {
         members.contains { target.share(of: $0.value.id, $0.value.instanceID) != nil }
     }
 
-    /// Whether the group's next target is made away from the loop (KIP-1263): that of a large group is, unless that is
-    /// forbidden. Large are many members times many tasks, which is about how long it takes.
+    /// Returns true if the group is large enough for its target assignment to be computed off the event loop, and
+    /// offloading is enabled (KIP-1263). The cost is estimated as members times tasks.
     func isOffloaded(
         _ plan: TopologyPlan, _ image: MetadataImage, _ settings: StreamsGroupSettings
     ) -> Bool {

@@ -2,25 +2,25 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// A group of Kafka Streams applications (KIP-1071): the coordinator knows their topology, and shares its tasks out.
+/// The group of a Kafka Streams application (KIP-1071). The coordinator stores the topology and assigns its tasks.
 ///
-/// Epochs, targets and members that walk to them by themselves are as in a `ConsumerGroup`. What differs:
+/// Epochs, target assignments and reconciliation work as in `ConsumerGroup`, with these differences:
 ///
-/// - What is shared out are tasks. Each is active at one member; others may keep copies of its state.
-/// - Members are threads of processes, which share directories: a process has a task once, in whatever role.
-/// - The **topology** is what the first member brings. Tasks are given out when all its topics are there
-///   (see `TopologyPlan`); until then the group is not ready, and nobody has any.
+/// - The unit of assignment is a task. Each task is active on one member; others may have it as a standby.
+/// - Members are threads, and the threads of a process share state directories. A process therefore has each task in at
+///   most one role.
+/// - The first member provides the **topology**. Tasks are assigned once all its topics exist (see `TopologyPlan`).
+///   Until then the group is not ready and no member has tasks.
 ///
 /// ```
 ///   empty ─► not ready ─► assigning (group epoch > target epoch) ─► reconciling ─► stable
 /// ```
 ///
-/// Invariant: a task is active at one member at most, counting those who have been told to give it up and have not said
-/// that they did.
+/// Invariant: a task is active on at most one member. A task counts as active until its revocation is confirmed.
 ///
-/// A copy costs the same whatever the group's size: each decision is made on one (see `StreamsDraft`).
+/// The cost of a copy does not depend on the number of members. Every decision uses a copy (see `StreamsDraft`).
 struct StreamsGroup: Sendable {
-    /// Who has a task, or has not given it up yet.
+    /// A member that has a task assigned or pending revocation.
     struct Holder: Equatable, Sendable {
         let member: Identifier
         let isActive: Bool
@@ -28,23 +28,23 @@ struct StreamsGroup: Sendable {
 
     let id: Identifier
     var epoch: Int32 = 0
-    /// What the topics looked like at this epoch.
+    /// The hash of the topology's topic metadata at this epoch.
     var metadataHash: Int64 = 0
-    /// The topology whose topics were all there at this epoch; -1 for none.
+    /// The topology epoch if the topology's topics were all valid at this group epoch; otherwise -1.
     var validatedEpoch: Int32 = -1
-    /// What the tasks were shared out by, as it is stored.
+    /// The assignment configuration at this epoch, in its stored form.
     var choices: [Identifier: Identifier] = [:]
     private(set) var topology: StreamsGroupTopologyValue?
-    /// The topics that the topology reads, and those that it keeps for itself.
+    /// The topology's source, repartition and changelog topics.
     private(set) var topics: Set<Identifier> = []
     var members = PersistentMap<Identifier, StreamsMember>()
     var staticMembers = PersistentMap<Identifier, Identifier>()
     var targetEpoch: Int32 = 0
-    /// When the target was made.
+    /// The time at which the target assignment was computed.
     var targetTime: Timestamp?
     var target = PersistentMap<Identifier, StreamsTasks>()
     private(set) var holders = PersistentMap<TaskID, [Holder]>()
-    /// Rises whenever something else is to be found at the members' endpoints. Not stored.
+    /// Increases whenever a member's endpoint, or the tasks served at an endpoint, change. Kept in memory only.
     var endpointEpoch: Int32 = 0
 
     init(id: Identifier) { self.id = id }
@@ -66,10 +66,10 @@ struct StreamsGroup: Sendable {
         member.isAway || (member.state == .stable && member.epoch == targetEpoch)
     }
 
-    /// Whether nobody has anything, so that nobody is disturbed.
+    /// True if the target assigns no tasks, so a new target would disrupt no member.
     var isIdle: Bool { target.allSatisfy { $0.value.isEmpty } }
 
-    /// What the topology's topics look like, in one number: FNV-1a over names, ids and partitions.
+    /// Returns an FNV-1a hash of the names, IDs and partition counts of the topology's topics.
     func hash(of image: MetadataImage) -> Int64 {
         var hash: UInt64 = 0xcbf2_9ce4_8422_2325
         func mix(_ number: UInt64) { hash = (hash ^ number) &* 0x100_0000_01b3 }
@@ -132,11 +132,11 @@ struct StreamsGroup: Sendable {
         members[memberID] = member
     }
 
-    /// What a member has, and how far it is.
+    /// Replays a member's current assignment record.
     private mutating func replayCurrent(
         _ memberID: Identifier, _ value: StreamsGroupCurrentMemberAssignmentValue?
     ) {
-        // Compaction may have left what it has before what it says of itself.
+        // After compaction, this record may precede the member's metadata record.
         guard var member = members[memberID] ?? value.map({ _ in StreamsMember(id: memberID) })
         else { return }
         release(member)
@@ -160,7 +160,7 @@ struct StreamsGroup: Sendable {
 }
 
 extension StreamsGroupTopologyValue {
-    /// All topics that it needs.
+    /// The source, repartition and changelog topics of all subtopologies.
     fileprivate var topics: Set<Identifier> {
         var names: Set<Identifier> = []
         for part in subtopologies {
@@ -173,7 +173,7 @@ extension StreamsGroupTopologyValue {
 }
 
 extension StreamsGroupTopologyValue.Subtopology {
-    /// The topics whose partitions make its tasks.
+    /// The subtopology's input topics, whose partitions determine its tasks.
     var inputs: [Identifier] { sourceTopics + repartitionSourceTopics.map(\.name) }
 
     fileprivate func reads(_ topic: Identifier) -> Bool {

@@ -2,19 +2,20 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The streams groups of a shard, as their records say.
+/// The streams groups of a shard: the state replayed from records, plus in-memory sessions and pending work.
 struct StreamsGroups: Sendable {
     private(set) var groups: [Identifier: StreamsGroup] = [:]
     var sessions = ConsumerSessions()
     var open = OpenRebalances()
     var making = TargetsUnderway()
-    /// What the topologies make of the topics that there are now.
+    /// Each group's cached `TopologyPlan` for the current metadata, with the time at which it was computed.
     private var plans: [Identifier: (plan: TopologyPlan, made: Instant)] = [:]
-    /// Groups whose topics look different from what their epoch was made for.
+    /// Groups whose topic metadata has changed since their epoch was last bumped.
     private var stale: Set<Identifier> = []
-    /// Until when the first target of a group waits for more members.
+    /// The end of each group's initial rebalance delay.
     private var delays: [Identifier: Instant] = [:]
-    /// Who has asked for the end of an application. Not stored, as whoever fails again asks again.
+    /// The member that requested an application shutdown, by group. Kept in memory only, because a member that fails
+    /// again repeats the request.
     private(set) var shutdowns: [Identifier: Identifier] = [:]
     /// The members of each group that have not sent a heartbeat since the partition was loaded. It only shrinks.
     private var inheritedMembers: [Identifier: Set<Identifier>] = [:]
@@ -43,9 +44,9 @@ struct StreamsGroups: Sendable {
         groups.values.reduce(into: [:]) { $0[$1.state, default: 0] += 1 }
     }
 
-    // MARK: What goes on
+    // MARK: Pending work
 
-    /// What the stored topology of a group makes of the topics that there are now; nil if it has none.
+    /// Returns the plan for the group's stored topology and the current metadata, or nil if it has no topology.
     mutating func plan(of id: Identifier, _ image: MetadataImage, at now: Instant) -> TopologyPlan?
     {
         if let known = plans[id] { return known.plan }
@@ -55,12 +56,12 @@ struct StreamsGroups: Sendable {
         return plan
     }
 
-    /// Whether topics that a group lacks are missing since `time` at most: they will be there soon.
+    /// Returns true if internal topics were found missing at or after `time`, so their creation is expected soon.
     func expectsTopics(for group: Identifier, since time: Instant) -> Bool {
         plans[group].map { !$0.plan.missing.isEmpty && $0.made >= time } ?? true
     }
 
-    /// Work on the target of a group begins, if it needs one and none is being made.
+    /// Returns a task that computes the group's target assignment, if it is outdated and no task is in flight.
     mutating func beginTarget(
         of id: Identifier, _ image: MetadataImage, _ settings: StreamsGroupSettings
     ) -> TargetTask? {
@@ -72,32 +73,32 @@ struct StreamsGroups: Sendable {
             group, plan, StreamsChoices(of: id, image, settings), number: number)
     }
 
-    /// Topics of a group have changed: what its topology makes of them is to be found out anew.
+    /// Invalidates the group's cached plan after its topics have changed.
     mutating func forgetPlan(of group: Identifier) { plans[group] = nil }
 
-    /// The group's tasks must be shared out anew, since its topics have changed.
+    /// Marks the group stale, so that the next heartbeat bumps its epoch.
     mutating func refresh(_ group: Identifier) { stale.insert(group) }
 
     func mustRefresh(_ group: Identifier) -> Bool { stale.contains(group) }
 
-    /// A group begins to wait for more members, unless it does so already. Returns whether it does.
+    /// Starts the group's initial rebalance delay. Returns false if a delay is already running.
     mutating func delay(_ group: Identifier, until deadline: Instant) -> Bool {
         guard delays[group] == nil else { return false }
         delays[group] = deadline
         return true
     }
 
-    /// How long a group still waits for more members.
+    /// Returns the remaining time of the group's initial rebalance delay.
     func delay(of group: Identifier, at now: Instant) -> Duration {
         delays[group].map { max($0 - now, .zero) } ?? .zero
     }
 
-    /// Forgets a wait that is over.
+    /// Clears the group's initial rebalance delay if it has elapsed.
     mutating func endDelay(of group: Identifier, at now: Instant) {
         if let deadline = delays[group], deadline <= now { delays[group] = nil }
     }
 
-    /// A member wants all to stop: those who are there, and those who join before the group is empty.
+    /// Records a shutdown request. It applies to current members and to any that join before the group is empty.
     mutating func shutDown(_ group: Identifier, by member: Identifier) {
         if has(group), shutdowns[group] == nil { shutdowns[group] = member }
     }
@@ -124,8 +125,9 @@ struct StreamsGroups: Sendable {
 
     // MARK: Offsets
 
-    /// Whether a commit comes from who may make it; nil if it does. The answer with a member's next epoch may still be
-    /// under way: what it has had since the epoch that it knows, it may commit (KIP-1251).
+    /// Validates the committer's member ID and epoch. Returns the error, or nil if the commit is allowed. The response
+    /// with a member's new epoch may still be in flight, so an older epoch is accepted for tasks that the member has
+    /// owned since that epoch (KIP-1251).
     func fault(of commit: OffsetCommit) -> ErrorCode? {
         let claim = commit.claim
         guard let group = groups[commit.groupID] else { return .groupIdNotFound }
@@ -142,7 +144,7 @@ struct StreamsGroups: Sendable {
         return hasHadAll ? nil : .staleMemberEpoch
     }
 
-    /// Whether a member that says which epoch it has may read offsets; nil if so, or if this is no streams group.
+    /// Validates the member ID and epoch of an OffsetFetch. Returns nil if valid or if this is not a streams group.
     func fault(ofFetch claim: MemberClaim, in id: Identifier) -> ErrorCode? {
         guard let group = groups[id] else { return nil }
         guard let member = group.members[claim.memberID] else { return .unknownMemberId }
@@ -168,13 +170,13 @@ struct StreamsGroups: Sendable {
             sessions.forget(ConsumerMemberKey(group: id, member: key.memberID))
         default: break
         }
-        // Compaction may leave anything before the group's own record.
+        // After compaction, any record may precede the group metadata record.
         if groups[id] == nil, record.hasValue { groups[id] = StreamsGroup(id: id) }
         groups[id]?.replay(record)
         if isEmpty(id) { shutdowns[id] = nil }
     }
 
-    /// The records that end a group, members first.
+    /// Returns the tombstones that delete a group, starting with those of its members.
     func tombstones(of id: Identifier) -> [GroupRecord] {
         guard let group = groups[id] else { return [] }
         let members = group.membersInOrder.flatMap { StreamsRecords.removal(id, $0.id) }

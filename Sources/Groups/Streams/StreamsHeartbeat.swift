@@ -1,7 +1,7 @@
 public import InternalRecords
 public import Model
 
-/// Where other members reach one for interactive queries (`application.server`).
+/// The address at which a member serves interactive queries (`application.server`).
 public struct StreamsEndpoint: Equatable, Sendable {
     public let host: String
     public let port: UInt16
@@ -12,41 +12,41 @@ public struct StreamsEndpoint: Equatable, Sendable {
     }
 }
 
-/// A heartbeat of a member of a streams group: it joins, stays, tells what it has, or leaves (KIP-1071).
+/// A StreamsGroupHeartbeat request (KIP-1071). A member uses it to join, renew its session, report tasks or leave.
 public struct StreamsHeartbeat: Equatable, Sendable {
     public let groupID: Identifier
     public var memberID: Identifier = ""
     public var epoch: Int32 = 0
-    /// The last epoch of the endpoints that it was told.
+    /// The endpoint information epoch that the member last received.
     public var endpointEpoch: Int32 = -1
     public var client = GroupClient(id: "", host: "")
-    /// All its members ask to stop.
+    /// True if the member requests a shutdown of the whole application.
     public var wantsShutdown = false
-    // Nil where it has not changed, as in all that follow.
+    // The optional fields below are nil if unchanged since the last heartbeat.
     public var instanceID: Identifier?
     public var rackID: Identifier?
     public var rebalance: Duration?
-    /// Only told when joining.
+    /// The application's topology. It is sent only when joining.
     public var topology: StreamsGroupTopologyValue?
     /// The process that the member is a thread of.
     public var processID: Identifier?
     public var endpoint: StreamsEndpoint?
     public var tags: [Identifier: Identifier]?
-    /// What the member has.
+    /// The tasks that the member currently owns.
     public var owned: StreamsTasks?
-    /// Some kinds of what it has are told, and others are not.
+    /// True if only some of the active, standby and warm-up task lists were sent, which makes the request invalid.
     public var isOwnedIncomplete = false
 
     public init(_ groupID: Identifier) { self.groupID = groupID }
 
     /// The epoch with which a member leaves.
     static let leaveEpoch: Int32 = -1
-    /// The epoch of a static member that has just left for a while, and keeps its place (KIP-345).
+    /// The epoch with which a static member leaves temporarily and keeps its assignment (KIP-345).
     static let awayEpoch: Int32 = -2
 
     var isJoining: Bool { epoch == 0 }
 
-    /// What is wrong with the request whatever the group; nil if nothing is.
+    /// The error if the request is invalid regardless of group state; otherwise nil.
     var fault: ConsumerFault? {
         func invalid(_ text: String) -> ConsumerFault { ConsumerFault(.invalidRequest, text) }
         if memberID.isEmpty { return invalid("MemberId can't be empty.") }
@@ -76,7 +76,7 @@ public struct StreamsHeartbeat: Equatable, Sendable {
 }
 
 extension StreamsGroupTopologyValue {
-    /// Topics and parts of a topology. A record of the log has room for fewer.
+    /// The maximum total number of subtopologies, topics and copartition groups. A log record holds fewer than this.
     static let sizeMax = 20_000
 
     private var size: Int {
@@ -87,7 +87,7 @@ extension StreamsGroupTopologyValue {
         }
     }
 
-    /// What is wrong with a topology whatever there is in the cluster; nil if nothing is.
+    /// The error if the topology is invalid regardless of cluster metadata; otherwise nil.
     fileprivate var fault: ConsumerFault? {
         guard size <= Self.sizeMax else {
             return ConsumerFault(

@@ -1,8 +1,8 @@
 public import Model
 
-/// Something that members of a streams group should know, and go on.
+/// A status in a StreamsGroupHeartbeat response. It reports a condition without failing the request.
 public struct StreamsStatus: Error, Equatable, Sendable {
-    /// With the numbers of the protocol.
+    /// The status code. Raw values are those of the wire protocol.
     public enum Kind: Int8, Sendable {
         case staleTopology = 0
         case missingSourceTopics = 1
@@ -21,11 +21,11 @@ public struct StreamsStatus: Error, Equatable, Sendable {
     }
 }
 
-/// A topic that an application keeps for itself, as it is to be made.
+/// The specification of an internal (repartition or changelog) topic to create.
 public struct StreamsTopic: Equatable, Sendable {
     public let name: Identifier
     public let partitionCount: Int32
-    /// -1 for the cluster's own.
+    /// The replication factor, or -1 for the cluster default.
     public let replicationFactor: Int16
     public let configs: [(name: String, value: String)]
 
@@ -36,13 +36,13 @@ public struct StreamsTopic: Equatable, Sendable {
     }
 }
 
-/// What is to be found at an endpoint: the partitions that a member's tasks read.
+/// The input partitions of the tasks that a member serves at its endpoint.
 public struct EndpointPartitions: Equatable, Sendable {
     public typealias Topic = (name: Identifier, partitions: [Int32])
 
     public let endpoint: StreamsEndpoint
     public let active: [Topic]
-    /// Of standby and warm-up tasks.
+    /// The input partitions of standby and warm-up tasks.
     public let standby: [Topic]
 
     public static func == (a: Self, b: Self) -> Bool {
@@ -51,22 +51,22 @@ public struct EndpointPartitions: Equatable, Sendable {
     }
 }
 
-/// What a member of a streams group learns from a heartbeat.
+/// A StreamsGroupHeartbeat response.
 public struct StreamsHeartbeatReply: Equatable, Sendable {
     public var memberID: Identifier = ""
     public var epoch: Int32 = 0
     public var interval = Duration.zero
-    /// How often members tell how far the state of their tasks is.
+    /// The interval at which members report the changelog offsets of their tasks.
     public var offsetInterval = Duration.zero
-    /// How many records a copy of a state may lack to count as complete.
+    /// The maximum lag, in records, at which a task's state counts as caught up.
     public var acceptableLag: Int64 = 0
     public var statuses: [StreamsStatus] = []
-    /// What it is to have from now on; nil if that has not changed since it was last told.
+    /// The member's assigned tasks, or nil if they are unchanged since the last response.
     public var tasks: StreamsTasks?
     public var endpointEpoch: Int32 = 0
-    /// Nil if nothing has changed since the member was last told.
+    /// The partitions served at each endpoint, or nil if the member already has the current `endpointEpoch`.
     public var endpoints: [EndpointPartitions]?
-    /// Topics that are to be made, if the member's client may do that.
+    /// Missing internal topics, which the broker creates if the member's client is authorized to do so.
     public var missingTopics: [StreamsTopic] = []
 
     public init() {}

@@ -7,29 +7,29 @@ struct StreamsMember: Equatable, Sendable {
     var instanceID: Identifier?
     var rackID: Identifier?
     var client = GroupClient(id: "", host: "")
-    /// How long it may take to give tasks up.
+    /// The rebalance timeout: how long the member may take to revoke tasks.
     var rebalance = Duration.seconds(300)
-    /// The epoch of the topology that it runs.
+    /// The epoch of the topology that the member runs.
     var topologyEpoch: Int32 = 0
     var processID: Identifier = ""
     var endpoint: StreamsEndpoint?
     var tags: [Identifier: Identifier] = [:]
 
-    /// The epoch of the target it has reached; -2 for a static member that is away.
+    /// The member epoch: the target epoch that it has reached, or -2 for a static member that left temporarily.
     var epoch: Int32 = 0
     var previousEpoch: Int32 = 0
     var state = MemberState.stable
     var assigned = StreamsTasks()
-    /// What it still has and must give up.
+    /// The tasks that the member still owns and must revoke.
     var revoking = StreamsTasks()
-    /// The epoch at which it was given each active task that it has or must give up (KIP-1251).
+    /// The epoch at which each active task in `assigned` or `revoking` was assigned to the member (KIP-1251).
     var since: [TaskID: Int32] = [:]
 
     init(id: Identifier) { self.id = id }
 
     var isAway: Bool { epoch == StreamsHeartbeat.awayEpoch }
 
-    /// Takes over what a heartbeat says anew.
+    /// Applies the fields that the heartbeat sets.
     mutating func update(_ request: StreamsHeartbeat) {
         if let instance = request.instanceID { instanceID = instance }
         if let rack = request.rackID { rackID = rack }
@@ -41,8 +41,8 @@ struct StreamsMember: Equatable, Sendable {
         client = request.client
     }
 
-    /// Whether the member is where it says. It may not have got our last answer: then it says the epoch before, and has
-    /// nothing that it should not have.
+    /// Throws FENCED_MEMBER_EPOCH unless the heartbeat has the member's epoch. The previous epoch is accepted if the
+    /// member owns only assigned tasks, because it may have missed the last response.
     func check(_ request: StreamsHeartbeat) throws(ConsumerFault) {
         guard request.epoch != epoch else { return }
         let isBefore = request.epoch < epoch
@@ -58,7 +58,7 @@ struct StreamsMember: Equatable, Sendable {
                 + "The member must abandon all its partitions and rejoin.")
     }
 
-    /// Whether it may commit offsets of a task, though it does not know yet that it has gone on from `old` to a newer
-    /// epoch: nobody else has had the task since.
+    /// Returns true if the member has owned the task continuously since epoch `old`. It may then commit offsets for the
+    /// task with that older epoch.
     func hasHad(_ task: TaskID, since old: Int32) -> Bool { since[task].map { $0 <= old } ?? false }
 }

@@ -1,9 +1,9 @@
 internal import InternalRecords
 internal import Model
 
-/// The records of a streams group.
+/// Factory methods for the `__consumer_offsets` records of a streams group.
 enum StreamsRecords {
-    /// - Parameter group: as it is to be.
+    /// - Parameter group: The group with the new values to store.
     static func group(_ group: StreamsGroup) -> StreamsGroupRecord {
         var value = StreamsGroupMetadataValue()
         value.epoch = group.epoch
@@ -83,7 +83,7 @@ enum StreamsRecords {
             StreamsGroupCurrentMemberAssignmentKey(groupID: group, memberID: member.id), value)
     }
 
-    /// The records that take a member out.
+    /// Returns the tombstones that remove a member.
     static func removal(_ group: Identifier, _ member: Identifier) -> [StreamsGroupRecord] {
         [
             .current(.init(groupID: group, memberID: member), nil),
@@ -105,7 +105,7 @@ extension StreamsTasks {
 }
 
 extension StreamsMember {
-    /// Takes over what is stored of what it says of itself.
+    /// Applies a member metadata record.
     mutating func take(_ stored: StreamsGroupMemberMetadataValue) {
         instanceID = stored.instanceID
         rackID = stored.rackID
@@ -118,7 +118,7 @@ extension StreamsMember {
         for tag in stored.clientTags { tags[tag.key] = tag.value }
     }
 
-    /// Takes over what is stored of what it has; nil if that was taken back.
+    /// Applies a current assignment record. A nil value is a tombstone and clears the assignment.
     mutating func take(_ stored: StreamsGroupCurrentMemberAssignmentValue?) {
         func tasks(_ ids: [StreamsGroupCurrentMemberAssignmentValue.TaskIds]?) -> Set<TaskID> {
             Set((ids ?? []).map { ($0.subtopologyID, $0.partitions) })
@@ -135,7 +135,7 @@ extension StreamsMember {
             warmup: tasks(stored?.warmupTasksPendingRevocation))
         since = [:]
         for part in (stored?.activeTasks ?? []) + (stored?.activeTasksPendingRevocation ?? []) {
-            // Coordinators before Kafka 4.3 did not write them.
+            // Coordinators before Kafka 4.3 did not write assignment epochs.
             let told = part.assignmentEpochs ?? []
             for (place, partition) in part.partitions.enumerated() {
                 since[TaskID(part.subtopologyID, partition)] =

@@ -1,7 +1,7 @@
 public import Metadata
 public import Model
 
-/// A task of a Kafka Streams application: one partition of a part of its topology.
+/// The ID of a Kafka Streams task: a subtopology and a partition number.
 public struct TaskID: Hashable, Comparable, OrderedKey {
     public let subtopology: Identifier
     public let partition: Int32
@@ -16,13 +16,14 @@ public struct TaskID: Hashable, Comparable, OrderedKey {
     }
 }
 
-/// Tasks by what a member does with them (KIP-1071).
+/// A member's tasks, grouped by role (KIP-1071).
 public struct StreamsTasks: Equatable, Sendable {
-    /// It processes their records.
+    /// The tasks whose records the member processes.
     public var active: Set<TaskID> = []
-    /// It keeps copies of their state.
+    /// The tasks whose state the member replicates.
     public var standby: Set<TaskID> = []
-    /// It builds their state up, to process them afterwards. Kafka 4.4 gives such tasks, this coordinator does not.
+    /// The tasks whose state the member restores before they become active. Kafka 4.4 assigns warm-up tasks; this
+    /// coordinator does not.
     public var warmup: Set<TaskID> = []
 
     public init() {}
@@ -37,15 +38,15 @@ public struct StreamsTasks: Equatable, Sendable {
 
     var isEmpty: Bool { active.isEmpty && standby.isEmpty && warmup.isEmpty }
 
-    /// In whatever role.
+    /// The tasks in all roles.
     var all: Set<TaskID> { active.union(standby).union(warmup) }
 
-    /// Whether a task is there in no role.
+    /// Returns true if the task is not present in any role.
     func lacks(_ task: TaskID) -> Bool {
         !active.contains(task) && !standby.contains(task) && !warmup.contains(task)
     }
 
-    // A task in one role is another than in a second one.
+    // The set operations work per role: the same task in two roles counts as two different elements.
 
     func intersection(_ other: Self) -> Self {
         Self(
@@ -70,7 +71,7 @@ public struct StreamsTasks: Equatable, Sendable {
 }
 
 extension Set<TaskID> {
-    /// The tasks of each part of the topology, both ascending: what is written and told.
+    /// The tasks sorted by subtopology and partition, which is the order used in records and responses.
     public var inOrder: [(subtopology: Identifier, partitions: [Int32])] {
         Dictionary(grouping: self, by: \.subtopology).sorted { $0.key < $1.key }
             .map { ($0.key, $0.value.map(\.partition).sorted()) }

@@ -2,20 +2,20 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// How many partitions the topics of a topology have, or are to have.
+/// A calculator for the partition counts of a topology's internal topics.
 struct TopicSizes {
     typealias Part = StreamsGroupTopologyValue.Subtopology
 
     private let parts: [Part]
     private let image: MetadataImage
-    /// Topics whose number of partitions the application says itself.
+    /// Repartition topics whose partition count the application specifies.
     private var fixed: Set<Identifier> = []
-    /// Repartition topics whose number follows from others.
+    /// Repartition topics whose partition count is derived from other topics.
     private var flexible: Set<Identifier> = []
-    /// Partitions of the topics that the application keeps for itself, as far as that is known.
+    /// The partition counts of internal topics determined so far.
     private(set) var decided: [Identifier: Int32] = [:]
 
-    /// - Parameter parts: in the order of their ids.
+    /// - Parameter parts: The subtopologies, sorted by ID.
     init(_ parts: [Part], _ image: MetadataImage) {
         self.parts = parts
         self.image = image
@@ -36,17 +36,17 @@ struct TopicSizes {
         return image.topic(named: topic).map { Int32(clamping: $0.partitionCount) }
     }
 
-    /// The partitions of the largest of `topics`, as far as they are known.
+    /// Returns the largest known partition count among `topics`.
     func largest(of topics: [Identifier]) -> Int32? { topics.compactMap(size(of:)).max() }
 
     // MARK: Repartition topics
 
-    /// Goes from the topics that are there to those that follow: a repartition topic is decided when all topics are
-    /// that its writers read.
+    /// Derives the partition counts of repartition topics in topological order. A topic's count is determined once the
+    /// counts of all inputs of the subtopologies that write it are known.
     mutating func decide() throws(StreamsStatus) {
         var writers: [Identifier: Int] = [:]
         var readers: [Identifier: [Int]] = [:]
-        /// Topics that each part reads and that are not decided yet.
+        /// The number of input topics of each subtopology whose partition count is still unknown.
         var open = Array(repeating: 0, count: parts.count)
         for (index, part) in parts.enumerated() {
             for topic in Set(part.repartitionSinkTopics) where flexible.contains(topic) {
@@ -84,11 +84,12 @@ struct TopicSizes {
 
     // MARK: Copartitioned topics
 
-    /// Gives topics that are read together the same number of partitions, if it is free.
+    /// Gives copartitioned topics the same partition count by adjusting flexible ones. Throws if fixed counts differ.
     mutating func copartition() throws(StreamsStatus) {
         for part in parts {
             for group in part.copartitionGroups {
-                // What they point to was looked at when the topology came; one that was stored by others may be worse.
+                // The indices were validated on join, but a topology stored by another coordinator may have invalid
+                // ones.
                 let names =
                     group.sourceTopics.compactMap { part.sourceTopics[at: $0] }
                     + group.repartitionSourceTopics.compactMap {
@@ -123,7 +124,7 @@ struct TopicSizes {
 }
 
 extension StreamsGroupTopologyValue.Subtopology {
-    /// The changelogs that are no topics which it reads anyway.
+    /// The subtopology's changelog topics, excluding those that are also its input topics.
     var changelogs: [StreamsGroupTopologyValue.TopicInfo] {
         let read = Set(inputs)
         return stateChangelogTopics.filter { !read.contains($0.name) }
@@ -131,7 +132,7 @@ extension StreamsGroupTopologyValue.Subtopology {
 }
 
 extension Array {
-    /// The element that an index of the protocol points to; nil if there is none.
+    /// Returns the element at an index from a request or record, or nil if the index is out of range.
     fileprivate subscript(at index: Int16) -> Element? {
         indices.contains(Int(index)) ? self[Int(index)] : nil
     }

@@ -2,31 +2,32 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// What a topology makes of the topics that there are: its tasks, and the topics that it still needs.
+/// A topology resolved against cluster metadata: its tasks and its missing internal topics. Kafka's equivalent is
+/// `ConfiguredTopology`.
 ///
-/// A part of the topology has as many tasks as the largest topic that it reads has partitions. Topics that the
-/// application keeps for itself follow from those it reads: a **repartition topic** has as many partitions as the
-/// largest topic of those who write it, unless the application says how many; topics that are **copartitioned** have
-/// equally many; a **changelog** has one for each task.
+/// A subtopology has one task per partition of its largest input topic. The partition counts of internal topics are
+/// derived from the inputs. A **repartition topic** matches the largest input of the subtopologies that write it,
+/// unless the application specifies a count. **Copartitioned** topics have equal counts. A **changelog** has one
+/// partition per task.
 struct TopologyPlan: Equatable, Sendable {
-    /// A part of the topology that shares state.
+    /// A subtopology with its number of tasks.
     struct Part: Equatable, Sendable {
         let id: Identifier
         let taskCount: Int32
         let isStateful: Bool
     }
 
-    /// Tasks of an application. More are not shared out.
+    /// The maximum number of tasks in a topology. A larger topology gets no assignment.
     static let tasksMax = 100_000
 
     let topologyEpoch: Int32
-    /// In the order of their ids; empty if something is wrong.
+    /// The subtopologies, sorted by ID. Empty if `problem` is set.
     private(set) var parts: [Part] = []
-    /// Partitions of the topics that the application keeps for itself.
+    /// The partition count of each internal topic.
     private(set) var counts: [Identifier: Int32] = [:]
-    /// In the order of their names.
+    /// The internal topics that do not exist yet, sorted by name.
     private(set) var missing: [StreamsTopic] = []
-    /// Why no tasks can be given out; nil if they can.
+    /// The reason why tasks cannot be assigned, or nil if they can.
     private(set) var problem: StreamsStatus?
 
     init(_ topology: StreamsGroupTopologyValue, _ image: MetadataImage) {
@@ -48,7 +49,7 @@ struct TopologyPlan: Equatable, Sendable {
 
     var isReady: Bool { problem == nil }
 
-    /// What a group stores of it.
+    /// The validated topology epoch to store in the group metadata record, or -1 if the plan is not ready.
     var validatedEpoch: Int32 { isReady ? topologyEpoch : -1 }
 
     private func checkSources(
@@ -62,7 +63,7 @@ struct TopologyPlan: Equatable, Sendable {
         }
     }
 
-    /// Looks for the topics that the application keeps for itself.
+    /// Throws if an internal topic has the wrong partition count or does not exist. Records absent ones in `missing`.
     private mutating func find(
         _ parts: [StreamsGroupTopologyValue.Subtopology], _ image: MetadataImage
     ) throws(StreamsStatus) {
@@ -107,13 +108,13 @@ struct TopologyPlan: Equatable, Sendable {
         return made
     }
 
-    /// Up to three names, and how many more there are.
+    /// Formats up to three names, followed by the number of remaining names.
     private static func summary(of names: Set<Identifier>) -> String {
         let shown = names.sorted().prefix(3).joined(separator: ", ")
         return names.count > 3 ? shown + " and \(names.count - 3) additional topics" : shown
     }
 
-    /// Whether a member may have the tasks that it says it has.
+    /// Throws INVALID_REQUEST if a member reports a task that does not exist in the topology.
     func check(_ owned: StreamsTasks?) throws(ConsumerFault) {
         guard isReady, let owned, !owned.isEmpty else { return }
         let counts = Dictionary(parts.map { ($0.id, $0.taskCount) }) { first, _ in first }

@@ -4,17 +4,20 @@ internal import Model
 internal import ProducerState
 internal import Records
 
-/// Decides what compaction leaves of a batch, by Kafka's rules (its `Cleaner` and `MemoryRecords.filterTo`).
+/// The filter that decides which records of a batch survive compaction. It follows the rules of Kafka's `Cleaner` and
+/// `MemoryRecords.filterTo`.
 ///
-/// - Of a key the newest record stays, and what lies behind the map. Records without a key go.
-/// - A tombstone stays until the delete horizon, which its batch gets when it is first cleaned (KIP-534).
-/// - Records of aborted transactions go; a marker goes after its records, at its own horizon.
-/// - A batch that bears the last sequence number of an active producer stays, without records if need be; so
-///   does the last batch of the round, so that the end of what was cleaned is known.
-/// - The first batch of a leader epoch stays in the same way, which Kafka's does not: who copies the log learns from it
-///   where the epoch begins, and tells replicas of before where their logs part from this one (KIP-101).
+/// - The latest record of each key is retained, as are all records beyond the range of the offset map. Records without
+///   a key are removed.
+/// - A tombstone is retained until the delete horizon, which is set on its batch at the first compaction (KIP-534).
+/// - Records of aborted transactions are removed. A transaction marker is removed after its records, once its own
+///   delete horizon has passed.
+/// - A batch that carries the last sequence number of an active producer is retained, if necessary as an empty batch.
+///   So is the last batch of the compaction round, which marks the end of the cleaned range.
+/// - Unlike in Kafka, the first batch of each leader epoch is retained in the same way. A replica that copies the log
+///   needs it to learn the epoch's start offset, and thus to tell older replicas where their logs diverge (KIP-101).
 struct BatchFilter {
-    /// What stays of a batch.
+    /// The result of filtering one batch.
     enum Verdict {
         case unchanged
         case rewritten(SharedBytes)
@@ -22,20 +25,20 @@ struct BatchFilter {
     }
 
     let map: OffsetMap
-    /// The last data of each active producer.
+    /// The last write of each active producer.
     let producers: [ProducerID: LastProduced]
-    /// Where leader epochs begin that others came before.
+    /// The start offsets of all leader epochs after epoch 0.
     let epochStarts: Set<Offset>
-    /// After which a tombstone that is first cleaned now may go.
+    /// The delete horizon for tombstones that are compacted for the first time in this round.
     let horizon: Timestamp
     let now: Timestamp
-    /// The offset after the last one of the round.
+    /// The exclusive end offset of this compaction round.
     let end: Offset
 
-    /// The last thing a producer wrote.
+    /// A producer's current epoch and the offset of its last data record.
     struct LastProduced: Sendable {
         let epoch: Int16
-        /// Nil if only a marker of it is known.
+        /// Nil if only a transaction marker is known for the producer.
         let lastDataOffset: Offset?
     }
 
@@ -92,7 +95,7 @@ struct BatchFilter {
         return batch.lastOffset == offset
     }
 
-    /// The batch with those records, in its own range of offsets and codec.
+    /// Builds a batch that contains only `records` and keeps the original offset range and compression codec.
     private static func rebuilt(
         _ header: RecordBatchHeader, _ records: [Record], deleteHorizon: Timestamp?
     ) throws(RecordBatchError) -> SharedBytes {
@@ -118,7 +121,7 @@ struct BatchFilter {
         }
     }
 
-    /// The batch without records: its header, which tells offsets, producer and time.
+    /// Builds an empty batch whose header preserves the offsets, the producer state and the timestamp.
     private static func emptied(_ header: RecordBatchHeader) -> SharedBytes {
         RecordBatchBuilder.emptied(header)
     }

@@ -1,20 +1,21 @@
 internal import Model
 internal import Ports
 
-/// Segments that were compacted into one, on the way into their log by Kafka's names for it.
+/// The output segment of compacting a group of segments. Its files are swapped into the log with Kafka's suffixes.
 ///
 ///     .cleaned ── offer ─▶ .swap ── putInPlace ─▶ its own name
 ///         ▲                  │
 ///         └─── withdraw ─────┘
 ///
-/// A restart drops a group of which any file is `.cleaned`, and finishes one that is all `.swap`
-/// (`PartitionLog.sweep`). So the names that make the difference are durable before anything relies on them:
+/// On restart, `PartitionLog.sweep` discards a group that has any `.cleaned` file, and completes the swap of a group
+/// whose files are all `.swap`. Each rename that affects this decision is therefore made durable before the next step:
 ///
-/// - `offer` makes all `.cleaned` names durable before the first becomes `.swap`, and all `.swap` names before
-///   the log may touch the old files. In between a restart sees a `.cleaned`, whatever was lost.
-/// - `withdraw` gives the log file its `.cleaned` name back, durably, before another file goes.
-/// - `putInPlace` begins with the log file, as Kafka does: indexes that are still `.swap` beside a log that is not
-///   are its. Here the order of renames within one directory is relied on, which journals of file systems keep.
+/// - `offer` makes all `.cleaned` names durable before the first rename to `.swap`, and all `.swap` names before the
+///   log may modify the old files. A restart in between finds a `.cleaned` file, whichever renames were lost.
+/// - `withdraw` durably renames the log file back to `.cleaned` before it removes any other file.
+/// - `putInPlace` renames the log file first, as Kafka does. `.swap` indexes next to a log file without that suffix
+///   belong to that log file. This step relies on journaling file systems preserving the order of renames within a
+///   directory.
 public struct CleanedGroup: Sendable {
     private enum Stage: String {
         case cleaned = ".cleaned"
@@ -23,13 +24,13 @@ public struct CleanedGroup: Sendable {
     }
 
     let directory: String
-    /// Bases of the segments that it replaces, ascending.
+    /// The base offsets of the segments that the group replaces, in ascending order.
     let replaced: [Offset]
     let facts: SealedFacts
 
     private static let indexes = SegmentRewriter.kinds.filter { $0 != .log }
 
-    /// Offers it to the log: from the end of this on a restart puts it in place.
+    /// Durably renames the files from `.cleaned` to `.swap`. After this returns, a restart completes the swap.
     func offer(on fileSystem: any FileSystem) throws(LogError) {
         try syncNames(on: fileSystem)
         for kind in indexes { try rename(kind, .cleaned, to: .swap, on: fileSystem) }
@@ -37,12 +38,12 @@ public struct CleanedGroup: Sendable {
         try syncNames(on: fileSystem)
     }
 
-    /// Takes back what was offered, all or in part, and removes it.
+    /// Reverts a complete or partial `offer` and removes the files.
     func withdraw(on fileSystem: any FileSystem) throws(LogError) {
         do throws(LogError) {
             try rename(.log, .swap, to: .cleaned, on: fileSystem)
         } catch .file(let error) where error.kind == .notFound {
-            // It had not come so far.
+            // The log file had not been renamed to `.swap` yet.
         }
         try syncNames(on: fileSystem)
         try remove(Self.indexes, [.swap, .cleaned], on: fileSystem)
@@ -50,18 +51,18 @@ public struct CleanedGroup: Sendable {
         try remove([.log], [.cleaned], on: fileSystem)
     }
 
-    /// Removes what was never offered.
+    /// Removes the `.cleaned` files of a group that was never offered.
     func discard(on fileSystem: any FileSystem) throws(LogError) {
         try remove(SegmentRewriter.kinds, [.cleaned], on: fileSystem)
     }
 
-    /// Gives the files their own names, which nothing else has any more.
+    /// Drops the `.swap` suffix from the files. The replaced segments must already have been renamed.
     func putInPlace(on fileSystem: any FileSystem) throws(LogError) {
         try rename(.log, .swap, to: .inPlace, on: fileSystem)
         for kind in indexes { try rename(kind, .swap, to: .inPlace, on: fileSystem) }
     }
 
-    /// The indexes that were written.
+    /// The kinds of index file that were written. A transaction index exists only if there are aborted transactions.
     private var indexes: [SegmentFileKind] {
         Self.indexes.filter { $0 != .transactionIndex || !facts.aborted.isEmpty }
     }

@@ -2,34 +2,34 @@ internal import Model
 internal import ProducerState
 internal import Records
 
-/// What a walk over a log knows of transactions: which batches are of an aborted one, and which markers nobody
-/// needs any more (Kafka's `CleanedTransactionMetadata`).
+/// The transaction state that the cleaner tracks while it scans a log (Kafka's `CleanedTransactionMetadata`). It
+/// identifies batches of aborted transactions and markers that are no longer needed.
 ///
-/// Batches come in the order of their offsets. A marker goes only after all records of its transaction.
+/// Batches must be passed in offset order. A marker is removed only after all records of its transaction.
 struct CleanedTransactions: Sendable {
     private struct Aborted {
         let transaction: AbortedTransaction
         var hasBatches = false
     }
 
-    /// Aborted transactions that are still ahead, by first offset, the next one last.
+    /// Aborted transactions that the scan has not reached yet, in descending order of first offset.
     private var ahead: [AbortedTransaction]
     private var aborted: [ProducerID: Aborted] = [:]
     private var committed: Set<ProducerID> = []
-    /// Aborted transactions of which something is left: the new transaction index.
+    /// Aborted transactions that still have batches in the log. They form the new transaction index.
     private(set) var kept: [AbortedTransaction] = []
 
     init(aborted: [AbortedTransaction]) {
         ahead = aborted.sorted { ($0.firstOffset, $0.lastOffset) > ($1.firstOffset, $1.lastOffset) }
     }
 
-    /// Hands over what belongs into the index of the segment that ends here.
+    /// Returns and clears the transaction index entries for the segment that was just completed.
     mutating func takeKept() -> [AbortedTransaction] {
         defer { kept = [] }
         return kept
     }
 
-    /// A batch of records. True if it is of an aborted transaction.
+    /// Processes a data batch. Returns true if it belongs to an aborted transaction.
     mutating func passed(_ batch: RecordBatchHeader) -> Bool {
         begin(upTo: batch.lastOffset)
         guard batch.isTransactional else { return false }
@@ -41,12 +41,13 @@ struct CleanedTransactions: Sendable {
         return true
     }
 
-    /// A control batch. True if nothing of its transaction is left, so that it may go in time.
+    /// Processes a control batch. Returns true if no records of its transaction remain, so that the marker can be
+    /// removed after its delete horizon.
     mutating func passed(
         control batch: RecordBatchHeader, marker: EndTransactionMarker?
     ) -> Bool {
         begin(upTo: batch.lastOffset)
-        // One without records was cleaned before.
+        // An empty control batch had its marker removed by an earlier compaction.
         guard batch.recordCount > 0 else { return true }
         guard let marker else { return false }
         if marker.isCommit { return committed.remove(batch.producerID) == nil }

@@ -5,14 +5,14 @@ internal import ProducerState
 internal import Records
 internal import Synchronization
 
-/// What is done to a log's sealed segments beside their use: a part at a time, until a segment is ready.
+/// An incremental background rewrite of sealed segments (compaction or repair) while the log stays in use.
 protocol SegmentWork: Sendable {
     mutating func step() throws(LogError) -> CleaningJob.Progress
-    /// The offset up to which what was read is whole.
+    /// The offset below which all batches read so far were valid.
     var reached: Offset { get }
-    /// The segment that is being written.
+    /// The output segment that is currently being written.
     var unfinished: CleanedGroup? { get }
-    /// Takes what a step wanted of another replica.
+    /// Accepts the batches that a step requested from another replica.
     mutating func supply(_ bytes: SharedBytes) throws(LogError)
 }
 
@@ -22,41 +22,41 @@ extension SegmentWork {
     }
 }
 
-/// One compaction of one log, or the repair of one of its segments, in steps that each read about a megabyte: a
-/// thread that has time does them one after the other, and the log goes on being read and written meanwhile.
+/// A compaction of one log, or a repair of one of its segments. A background thread runs it in steps that each read
+/// about one megabyte, while the log continues to serve reads and appends.
 ///
 ///     mapping ── newest offset of each key ─▶ filtering ── a group is written ─▶ ready ── adopted ─▶ filtering
 ///                                                └──────────── no group is left ─▶ done
 ///
-/// Each group of neighbouring segments becomes one segment (`CleanedGroup`), which the log puts in place on its own
-/// loop (`PartitionLog.adopt`). A log that is cut or goes away closes the job: then nothing more is swapped.
+/// Each group of adjacent segments becomes one segment (`CleanedGroup`), which the log swaps in on its own event loop
+/// (`PartitionLog.adopt`). Truncating or deleting the log closes the job, which prevents any further swap.
 public final class CleaningJob: Sendable {
-    /// What a step came to.
+    /// The result of one step.
     public enum Progress: Sendable {
-        /// Go on; so many bytes were read and written.
+        /// More steps are needed. `bytes` is the amount that this step read and wrote.
         case more(bytes: Int)
-        /// A group lies ready for `PartitionLog.adopt`.
+        /// A group is ready for `PartitionLog.adopt`.
         case ready(CleanedGroup, bytes: Int)
         case done(CleaningOutcome)
-        /// A repair goes on when it is supplied with another replica's batches from this offset on, up to some
-        /// below the other.
+        /// The repair needs another replica's batches, starting at `from` and ending at or before `below`. Pass them to
+        /// `supply`.
         case wants(from: Offset, below: Offset)
         /// The log has closed the job.
         case closed
     }
 
-    /// Whether it drops records, and does not mend them.
+    /// True for a compaction, false for a repair.
     let isCompaction: Bool
     private let fileSystem: any FileSystem
     private let state: Mutex<State>
 
     private struct State {
-        /// Nil while a step has it: nobody waits for what that writes and syncs.
+        /// Nil while a step is running. The step takes the value so that it does not hold the lock during disk I/O.
         var work: (any SegmentWork)?
         var isClosed = false
-        /// The group that was written last, until the log puts it in place.
+        /// The most recently written group, until the log swaps it in.
         var waiting: CleanedGroup?
-        /// It is offered to the log, or was on the way to it.
+        /// True once renaming `waiting` to `.swap` has started, even if it did not complete.
         var isOffered = false
     }
 
@@ -66,7 +66,7 @@ public final class CleaningJob: Sendable {
         state = Mutex(State(work: work))
     }
 
-    /// Does the next step. Blocks on the disk. After an error the job is closed, and is to be discarded.
+    /// Runs the next step. Blocks on disk I/O. After an error the job is closed and the caller must call `discard`.
     public func step() throws(LogError) -> Progress {
         guard var work = take() else { return .closed }
         let outcome: Result<Progress, LogError>
@@ -78,7 +78,7 @@ public final class CleaningJob: Sendable {
         return try giveBack(work, after: outcome)
     }
 
-    /// What is to be done, for whoever does it; nil if the log has closed the job.
+    /// Moves the work out of the lock for the calling thread. Returns nil if the log has closed the job.
     private func take() -> (any SegmentWork)? {
         state.withLock { state in
             guard !state.isClosed else { return nil }
@@ -87,7 +87,8 @@ public final class CleaningJob: Sendable {
         }
     }
 
-    /// Offers the log what was written. Only for this, a change of names, does a log wait that closes the job.
+    /// Stores the work again and offers a finished group to the log. These renames are the only disk I/O that `close`
+    /// can block on.
     private func giveBack(
         _ work: any SegmentWork, after outcome: Result<Progress, LogError>
     ) throws(LogError) -> Progress {
@@ -95,7 +96,7 @@ public final class CleaningJob: Sendable {
         let settled = state.withLock { state -> Result<Progress, LogError> in
             state.work = work
             if case .success(.ready(let group, _)) = outcome { state.waiting = group }
-            // Not even a failure counts any more: the files went away.
+            // Errors are ignored once the job is closed, because the source files may have been removed.
             guard !state.isClosed else { return .success(.closed) }
             do throws(LogError) {
                 if case .ready(let group, _) = try outcome.get() {
@@ -111,8 +112,9 @@ public final class CleaningJob: Sendable {
         return try settled.get()
     }
 
-    /// What another replica has from the wanted offset on. An error is the other's: the job goes on wanting.
-    /// Blocks on the disk.
+    /// Supplies another replica's batches, starting at the requested offset. Blocks on disk I/O.
+    ///
+    /// An error is attributed to that replica's data. The job stays open and requests the missing batches again.
     public func supply(_ bytes: SharedBytes) throws(LogError) {
         guard var work = take() else { return }
         let outcome: Result<Void, LogError>
@@ -129,12 +131,12 @@ public final class CleaningJob: Sendable {
         if !isClosed { try outcome.get() }
     }
 
-    /// Where a job that found damage stands: what lies below was whole.
+    /// The offset below which all batches were valid. It locates the corruption after a failed step.
     public var reached: Offset { state.withLock { $0.work?.reached ?? .zero } }
 
     var isClosed: Bool { state.withLock { $0.isClosed } }
 
-    /// The log begins to put the group in place: from now on nothing takes it back.
+    /// Records that the log has started to swap the group in. The group can no longer be withdrawn.
     func adopted() {
         state.withLock { state in
             state.waiting = nil
@@ -142,7 +144,8 @@ public final class CleaningJob: Sendable {
         }
     }
 
-    /// Nothing more is swapped from now on, and what waits to be is removed. A step that runs comes to nothing.
+    /// Prevents further swaps and removes a group that is waiting to be swapped in. The result of a running step is
+    /// ignored.
     func close() throws(LogError) {
         let waiting = state.withLock { state -> CleanedGroup? in
             state.isClosed = true
@@ -154,7 +157,7 @@ public final class CleaningJob: Sendable {
         try waiting?.withdraw(on: fileSystem)
     }
 
-    /// Removes what a cleaning that does not go on has written. Blocks on the disk.
+    /// Removes the files that an abandoned job has written. Blocks on disk I/O.
     public func discard() throws(LogError) {
         let groups = state.withLock { state -> [CleanedGroup] in
             defer { state.waiting = nil }
@@ -164,9 +167,9 @@ public final class CleaningJob: Sendable {
     }
 }
 
-/// What a cleaning did.
+/// The statistics of a finished compaction.
 public struct CleaningOutcome: Hashable, Sendable {
-    /// Everything below was compacted.
+    /// All records below this offset have been compacted.
     public var cleanedUpTo: Offset
     public var bytesRead = 0
     public var bytesWritten = 0

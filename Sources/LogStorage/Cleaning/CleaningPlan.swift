@@ -2,13 +2,14 @@ public import Model
 internal import Ports
 internal import ProducerState
 
-/// What a topic's settings say about its compaction.
+/// The compaction settings of a topic.
 public struct CleaningRules: Hashable, Sendable {
     /// `min.cleanable.dirty.ratio`.
     public var ratioMin = 0.5
-    /// `min.compaction.lag.ms`: a record is left alone for so long.
+    /// `min.compaction.lag.ms`: the minimum time for which a record stays uncompacted.
     public var lagMin: Duration = .zero
-    /// `max.compaction.lag.ms`: after so long a record is compacted whatever the ratio; nil for never.
+    /// `max.compaction.lag.ms`: the age at which a record is compacted regardless of the dirty ratio. Nil means no
+    /// limit.
     public var lagMax: Duration?
     /// `delete.retention.ms`.
     public var deleteRetention: Duration = .hours(24)
@@ -16,31 +17,31 @@ public struct CleaningRules: Hashable, Sendable {
     public init() {}
 }
 
-/// How much a log is in need of compaction.
+/// The size and range of a log's dirty (not yet compacted) section, like Kafka's `LogToClean`.
 public struct Dirtiness: Hashable, Sendable {
-    /// Where the part begins that was never compacted, and where what may be compacted now ends.
+    /// The start of the dirty section. `end` is the exclusive end of the range that can be compacted now.
     public let firstDirty: Offset
     public let end: Offset
-    /// Bytes that could be compacted for the first time.
+    /// The size in bytes of the dirty section that can be compacted now.
     public let bytes: Int64
-    /// Their share of all that would be read.
+    /// The dirty ratio: dirty bytes divided by all bytes that the compaction would read.
     public let ratio: Double
-    /// For how long a record has waited beyond `max.compaction.lag.ms`.
+    /// The time by which the oldest dirty record exceeds `max.compaction.lag.ms`.
     public let overdue: Duration
 
-    /// Whether the topic's settings ask for it now.
+    /// Returns true if the dirty ratio or the maximum compaction lag requires a compaction now.
     public func isDue(_ rules: CleaningRules) -> Bool {
         bytes > 0 && (overdue > .zero || ratio > rules.ratioMin)
     }
 
-    /// Bytes of the map that has room for every key there may be.
+    /// Returns the offset map size in bytes that suffices even if every dirty record has a distinct key.
     public func mapBytes(loadFactor: Double) -> Int {
         let records = min(end - firstDirty, Int64(Int32.max))
         return Int((Double(records) / max(loadFactor, 0.1)).rounded(.up) + 1) * OffsetMap.slotSize
     }
 }
 
-/// What a cleaning may use: memory, and chance.
+/// The resources of one compaction: the memory for its offset map and the random secret for hashing keys.
 public struct CleaningMeans: Sendable {
     public let mapBytes: Int
     public let loadFactor: Double
@@ -53,7 +54,7 @@ public struct CleaningMeans: Sendable {
     }
 }
 
-/// A cleaning as it was decided on the log's loop: everything that another thread needs to do it.
+/// The inputs of one compaction, captured on the log's event loop so that another thread can run it.
 struct CleaningPlan: Sendable {
     /// A sealed segment to be read.
     struct Source: Sendable {
@@ -65,7 +66,7 @@ struct CleaningPlan: Sendable {
     }
 
     let directory: String
-    /// All sealed segments from the first to the last that may be compacted.
+    /// All sealed segments from the start of the log to the end of the cleanable range.
     let sources: [Source]
     let firstDirty: Offset
     let aborted: [AbortedTransaction]
@@ -76,12 +77,12 @@ struct CleaningPlan: Sendable {
     let means: CleaningMeans
     let now: Timestamp
 
-    /// Where leader epochs begin that others came before.
+    /// The start offsets of all leader epochs after epoch 0.
     var epochStarts: Set<Offset> {
         Set(epochs.entries.filter { $0.epoch > .zero }.map(\.startOffset))
     }
 
-    /// After which tombstones that are cleaned now for the first time may go.
+    /// The delete horizon for tombstones that are compacted for the first time in this round.
     var horizon: Timestamp {
         let (time, overflow) = now.rawValue.addingReportingOverflow(deleteRetention.inMilliseconds)
         return Timestamp(overflow ? .max : time)

@@ -4,17 +4,17 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// Where a cleaning stands.
+/// The state machine of one compaction. It builds the offset map, then rewrites the segments group by group.
 struct CleaningWork: SegmentWork {
     /// Bytes read in one step.
     static let stepSize = 1 << 20
-    /// Segments that may become one: putting a group in place renames the files of all of them.
+    /// The maximum number of segments merged into one. It bounds the number of renames in one swap.
     static let groupMax = 32
 
     private enum Phase {
-        /// Reading the part that was never compacted, from `position` in a segment.
+        /// Building the offset map from the dirty section. The next step starts at `position` in segment `source`.
         case mapping(source: Int, position: Int)
-        /// Writing what stays of a group, from `position` in its segment `source`.
+        /// Writing the retained records of a group. The next step starts at `position` in segment `source`.
         case filtering(group: Int, source: Int, position: Int)
         case done
     }
@@ -27,7 +27,7 @@ struct CleaningWork: SegmentWork {
     private var groups: [Range<Int>] = []
     private var rewriter: SegmentRewriter?
     private var outcome: CleaningOutcome
-    /// Where the next batch may begin.
+    /// The lowest valid base offset for the next batch.
     private(set) var reached: Offset
 
     init(_ plan: CleaningPlan, on fileSystem: any FileSystem) {
@@ -39,8 +39,8 @@ struct CleaningWork: SegmentWork {
         let first = plan.sources.firstIndex { $0.nextOffset > plan.firstDirty }
         phase = .mapping(source: first ?? plan.sources.count, position: 0)
         reached = plan.sources.first?.baseOffset ?? .zero
-        // The markers of the others lie where nothing is read now: what their producers wrote later would count as
-        // aborted.
+        // The mapping phase skips abort markers below the first dirty offset. If their transactions were included,
+        // later batches of the same producers would be treated as aborted.
         transactions = CleanedTransactions(
             aborted: plan.aborted.filter { $0.lastOffset >= plan.firstDirty })
         outcome = CleaningOutcome(cleanedUpTo: plan.firstDirty)
@@ -70,7 +70,7 @@ struct CleaningWork: SegmentWork {
         return BatchScanner(file, from: position, to: source.size, window: Self.stepSize)
     }
 
-    /// Its offsets and its epoch are not under a batch's checksum: they must fit what lies around it.
+    /// Validates the batch's offsets and leader epoch against its context, because the CRC does not cover them.
     private func check(
         _ header: RecordBatchHeader, in source: CleaningPlan.Source
     ) throws(LogError) {
@@ -82,7 +82,7 @@ struct CleaningWork: SegmentWork {
         }
     }
 
-    /// A whole batch that is what it was when it was written.
+    /// Reads the complete batch and verifies its CRC.
     private static func checked(
         _ header: RecordBatchHeader, _ scanner: inout BatchScanner
     ) throws(LogError) -> RecordBatchView {
@@ -119,7 +119,7 @@ struct CleaningWork: SegmentWork {
         return .more(bytes: scanner.position - position)
     }
 
-    /// Enters the keys of a batch. False if the map is full.
+    /// Adds the keys of a batch to the offset map. Returns false if the map is full.
     private mutating func enter(
         _ header: RecordBatchHeader, _ scanner: inout BatchScanner
     ) throws(LogError) -> Bool {
@@ -158,7 +158,7 @@ struct CleaningWork: SegmentWork {
         return .more(bytes: 0)
     }
 
-    /// Neighbours that fit one segment together become one.
+    /// Groups adjacent segments whose combined size, index size and offset range fit into one segment.
     private static func grouped(
         _ sources: [CleaningPlan.Source], upTo end: Offset, _ configuration: LogConfiguration
     ) -> [Range<Int>] {

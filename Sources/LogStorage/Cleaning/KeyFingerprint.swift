@@ -1,15 +1,15 @@
 internal import Bytes
 
-/// 128 bits that stand for a record's key while a log is compacted: SipHash-2-4 with the long output
-/// (Aumasson and Bernstein, 2012), under a secret of the cleaning.
+/// A 128-bit hash that represents a record key during compaction. It is SipHash-2-4 with 128-bit output (Aumasson and
+/// Bernstein, 2012), keyed with a secret that is specific to the compaction.
 ///
-/// Two keys with one fingerprint would make compaction drop the older record of another key. Kafka relies on
-/// MD5 for that; here a client that knows the function still does not know the secret.
+/// A hash collision would make compaction drop a record of a different key. Kafka uses MD5 here. The secret prevents a
+/// client from constructing colliding keys.
 struct KeyFingerprint: Hashable {
     let low: UInt64
     let high: UInt64
 
-    /// What makes fingerprints of one cleaning different from those of another.
+    /// The SipHash key, which differs between compactions.
     struct Secret: Sendable {
         let first: UInt64
         let second: UInt64

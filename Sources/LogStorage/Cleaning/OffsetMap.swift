@@ -1,12 +1,12 @@
 internal import Bytes
 internal import Model
 
-/// The newest offset of each key of the part of a log that is about to be compacted.
+/// A hash table from each key in the dirty section of a log to its latest offset (Kafka's `SkimpyOffsetMap`).
 ///
-/// Keys stand as fingerprints, so that a slot takes 24 bytes whatever their length. It grows as it fills,
-/// up to a limit, and then says that it is full: what lies behind is left to the next cleaning.
+/// Keys are stored as fingerprints, so a slot takes 24 bytes regardless of the key length. The table grows up to a
+/// limit. Once it is full, the remaining records are left for the next compaction.
 struct OffsetMap {
-    /// Bytes of a slot: a fingerprint and an offset.
+    /// The size of a slot in bytes: a fingerprint and an offset.
     static let slotSize = 24
     private static let slotsMin = 1024
 
@@ -16,7 +16,7 @@ struct OffsetMap {
         var offset: Int64
     }
 
-    /// The offset up to which records were entered; -1 before the first.
+    /// The highest offset that the map covers, or -1 if it covers none.
     private(set) var latestOffset = Offset.none
     private(set) var count = 0
 
@@ -27,8 +27,8 @@ struct OffsetMap {
     private let free: Slot
 
     /// - Parameters:
-    ///   - bytesMax: the most memory it may take (`log.cleaner.dedupe.buffer.size`).
-    ///   - loadFactor: the share of the slots that may be taken (`log.cleaner.io.buffer.load.factor`).
+    ///   - bytesMax: the memory limit (`log.cleaner.dedupe.buffer.size`).
+    ///   - loadFactor: the maximum fraction of occupied slots (`log.cleaner.io.buffer.load.factor`).
     init(bytesMax: Int, loadFactor: Double, secret: KeyFingerprint.Secret) {
         self.secret = secret
         self.loadFactor = min(max(loadFactor, 0.1), 0.95)
@@ -40,8 +40,8 @@ struct OffsetMap {
 
     var isFull: Bool { count >= countMax }
 
-    /// Enters a record, which lies behind all entered before. False, and nothing is entered, if the key is new
-    /// and there is no room for it.
+    /// Stores `offset` as the latest offset of `key`. Offsets must ascend. Returns false, and stores nothing, if the
+    /// key is new and the map is full.
     mutating func put(_ key: SharedBytes, at offset: Offset) -> Bool {
         let fingerprint = KeyFingerprint(of: key, secret)
         var index = self.index(of: fingerprint)
@@ -58,16 +58,16 @@ struct OffsetMap {
         return true
     }
 
-    /// Records without a place here, up to `offset`, were seen too.
+    /// Advances `latestOffset` over records that get no entry in the map.
     mutating func reach(_ offset: Offset) { latestOffset = max(latestOffset, offset) }
 
-    /// The newest offset of a key, nil if it was not seen.
+    /// Returns the latest offset of `key`, or nil if the key is not in the map.
     func offset(of key: SharedBytes) -> Offset? {
         let slot = slots[index(of: KeyFingerprint(of: key, secret))]
         return slot.offset < 0 ? nil : Offset(slot.offset)
     }
 
-    /// Where a fingerprint stands, or would.
+    /// Returns the slot that holds `fingerprint`, or the free slot for it (linear probing).
     private func index(of fingerprint: KeyFingerprint) -> Int {
         var index = Int(fingerprint.low % UInt64(slots.count))
         while slots[index].offset >= 0, slots[index].fingerprint != fingerprint {

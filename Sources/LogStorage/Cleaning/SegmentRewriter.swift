@@ -4,7 +4,7 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// What is known of a sealed segment whose files were just written: enough to use them without a look.
+/// The metadata of a newly written sealed segment. It lets the log use the segment without reading its files.
 struct SealedFacts: Sendable {
     let baseOffset: Offset
     let nextOffset: Offset
@@ -25,10 +25,10 @@ struct SealedFacts: Sendable {
     }
 }
 
-/// Writes one compacted segment under `.cleaned` names, beside the segments it is made from.
+/// A writer for one compacted segment. It writes `.cleaned` files in the directory of the source segments.
 struct SegmentRewriter: Sendable {
     static let cleanedSuffix = ".cleaned"
-    /// Bytes gathered into one write.
+    /// The number of bytes that are buffered before a write.
     private static let writeSize = 256 << 10
 
     private(set) var facts: SealedFacts
@@ -56,7 +56,8 @@ struct SegmentRewriter: Sendable {
         self.fileSystem = fileSystem
         self.directory = directory
         self.indexInterval = indexInterval
-        // The group before may still be `.swap` on the disk, and a `.cleaned` beside it would have it dropped.
+        // The previous group may still be named `.swap` on disk. A restart would discard it if it also found a
+        // `.cleaned` file, so its renames must be durable first.
         try onDisk { () throws(FileError) in try fileSystem.syncDirectory(directory) }
         for kind in Self.kinds { try Self.remove(path(kind), on: fileSystem) }
         file = try onDisk { () throws(FileError) in try fileSystem.open(path(.log), .replace) }
@@ -64,7 +65,7 @@ struct SegmentRewriter: Sendable {
         timeIndex = TimeIndex(baseOffset: base, path: path(.timeIndex), on: fileSystem)
     }
 
-    /// The kinds of a segment's files; the log is last, as it is what makes the others count.
+    /// The file kinds of a segment. The log file comes last, because the indexes are only valid once it exists.
     static let kinds: [SegmentFileKind] = [.transactionIndex, .timeIndex, .offsetIndex, .log]
 
     static func path(
@@ -81,7 +82,7 @@ struct SegmentRewriter: Sendable {
         }
     }
 
-    /// Adds a batch behind the last.
+    /// Appends a batch to the segment.
     mutating func append(_ batch: RecordBatchView) throws(LogError) {
         let header = batch.header
         precondition(header.baseOffset >= nextOffset, "offsets of a segment ascend")
@@ -117,8 +118,8 @@ struct SegmentRewriter: Sendable {
         }
     }
 
-    /// Writes what is left, with the transactions that the segment still shows the abort of, and makes the
-    /// files durable.
+    /// Writes the buffered batches and the indexes, including a transaction index for `aborted`, then syncs and closes
+    /// the files.
     mutating func finish(aborted: [AbortedTransaction]) throws(LogError) {
         try write()
         timeIndex.append(facts.maxTimestamp, offset: facts.offsetOfMaxTimestamp)

@@ -1,7 +1,8 @@
 public import Model
 public import Records
 
-/// A sum over batches in their order: offsets, epochs, sizes and checksums. Replicas that hold the same have the same.
+/// An order-sensitive hash over the offsets, leader epochs, sizes and CRCs of batches. Replicas with identical batches
+/// have identical digests.
 public struct BatchDigest: Hashable, Sendable {
     private var value: UInt64 = 0
 
@@ -14,18 +15,18 @@ public struct BatchDigest: Hashable, Sendable {
         mix(UInt64(batch.crc) << 32 | UInt64(UInt32(truncatingIfNeeded: batch.sizeInBytes)))
     }
 
-    /// Each step can be undone, so a difference in any word is one in the sum.
+    /// Mixes in one word. The step is invertible, so a difference in a single word always changes the digest.
     private mutating func mix(_ word: UInt64) {
         value = (value ^ word) &* 0x9E37_79B9_7F4A_7C15
         value ^= value >> 32
     }
 }
 
-/// The batches of a part of a segment.
+/// The digest of one offset range of a segment.
 public struct DigestMark: Hashable, Sendable {
-    /// The offset behind the part.
+    /// The exclusive end offset of the range.
     public let end: Offset
     public let digest: BatchDigest
-    /// Whether the part has a record for each of its offsets, as it has until it is compacted.
+    /// True if the range has a record at every offset, which holds until it is compacted.
     public let hasAllRecords: Bool
 }

@@ -1,19 +1,20 @@
 public import Model
 public import Records
 
-/// Goes along another replica's batches beside the marks of a segment read here, and says where the two part.
+/// A comparison of another replica's batches with the digests of a local segment. It finds the range in which the two
+/// replicas diverge.
 ///
-/// Each replica compacts for itself, and a topic that is compacted no more keeps what that has left. So only parts
-/// are compared in which both have every offset; where one has gaps, nothing can be told.
+/// Replicas compact independently, and the gaps remain even if compaction is later disabled for the topic. A range is
+/// therefore compared only if both replicas have a record at every offset in it.
 public struct DigestWalk: Sendable {
     private let marks: [DigestMark]
     private var index = 0
     private var digest = BatchDigest()
-    /// Where the present part begins.
+    /// The start offset of the current range.
     private var start: Offset
-    /// Whether the other replica has every offset of the present part so far.
+    /// True if the other replica has had every offset of the current range so far.
     private var hasAllRecords = true
-    /// Where the other replica's next batch should begin.
+    /// The expected base offset of the other replica's next batch.
     public private(set) var next: Offset
 
     public init(from start: Offset, marks: [DigestMark]) {
@@ -24,10 +25,10 @@ public struct DigestWalk: Sendable {
 
     public var isDone: Bool { index == marks.count }
 
-    /// Takes the next batch of the other replica. Answers the offsets between which the two differ, nil while they
-    /// do not.
+    /// Processes the other replica's next batch. Returns the offset range in which the replicas differ, or nil if no
+    /// difference has been found.
     public mutating func take(_ batch: RecordBatchHeader) -> Range<Offset>? {
-        // Parts of which the other replica has nothing more.
+        // Skip the ranges in which the other replica has no further batches.
         endParts(upTo: batch.baseOffset)
         guard !isDone else { return nil }
         if batch.baseOffset > next || !batch.hasAllRecords { hasAllRecords = false }
@@ -38,7 +39,7 @@ public struct DigestWalk: Sendable {
         let isSame = next == mark.end && digest == mark.digest
         if !isSame, hasAllRecords, mark.hasAllRecords { return start..<mark.end }
         endParts(upTo: next)
-        // It reaches into the part that follows.
+        // The batch extends into the next range, so that range cannot be compared.
         if start < next { hasAllRecords = false }
         return nil
     }

@@ -3,30 +3,32 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// Damage in the middle of a log of which there is no other copy.
+/// The location of corruption in the middle of a log that has no other copy.
 public struct LogHole: Hashable, Sendable {
-    /// The file in which the good batches end.
+    /// The segment file in which the valid batches end.
     public let path: String
-    /// Where they end.
+    /// The byte position in that file at which the valid batches end.
     public let position: Int
-    /// Segments behind that file.
+    /// The number of segments after that file.
     public let newerSegments: Int
 }
 
-/// Telling such damage from an end that a power cut tore.
+/// Distinguishes corruption in the middle of a log from a torn write caused by a power failure.
 ///
-/// A power cut takes whole sectors of what was not synced, in any choice, so whole batches may follow one that never
-/// reached the disk. But that one lacks a sector, which reads as zeros, or the end of its file; and all of them were
-/// written within moments. Anything else is damage to what was synced, and a cut would lose what follows.
+/// A power failure can lose any subset of the unsynced sectors, so valid batches may follow a torn one. In that case
+/// the torn batch lacks a sector (which reads as zeros) or the end of its file, and all these batches were written
+/// within a short time. Anything else is corruption of synced data, and truncating there would lose the batches that
+/// follow.
 extension PartitionLog {
-    /// No sync takes longer.
+    /// The longest time for which data is assumed to stay unsynced.
     private static let unsyncedMax = Duration.seconds(60)
     private static let sectorBytes = 512
-    /// A whole batch has fewer zeros side by side where a sector ends: its offset and length begin with some.
+    /// The shortest run of zeros that counts as a missing sector. A valid batch has shorter runs at a sector boundary,
+    /// because its offset and length fields start with zeros.
     private static let zerosMin = 16
 
-    /// Throws `hole` if whole batches follow behind the good ones of `segment`, whose file has `fileSize` bytes, and no
-    /// power cut explains it. To be asked before anything is cut off.
+    /// Throws `hole` if valid batches follow the corrupt part of `segment` and a power failure cannot explain it.
+    /// `fileSize` is the size of the segment's file. Call this before truncating the file.
     func refuseHole(behind segment: Segment, upTo fileSize: Int) throws(LogError) {
         guard configuration.isOnlyCopy else { return }
         let file = try segment.file()
@@ -46,7 +48,8 @@ extension PartitionLog {
         throw .hole(LogHole(path: file.path, position: segment.size, newerSegments: newer.count))
     }
 
-    /// Where the first whole batch begins, at whatever byte, and when it and the last one behind it were written.
+    /// Searches byte by byte for the first valid batch. Returns its position, its timestamp, and the timestamp of the
+    /// last batch that follows it.
     private static func batches(
         in file: any File, from position: Int, to end: Int
     ) throws(LogError) -> (start: Int, first: Timestamp, last: Timestamp)? {
@@ -92,7 +95,7 @@ extension PartitionLog {
         }
     }
 
-    /// Whether some sector's part of the range was never written.
+    /// Returns true if the part of `range` within some sector is all zeros, which indicates that it was never written.
     private static func lacksSector(
         _ file: any File, _ range: Range<Int>
     ) throws(LogError) -> Bool {

@@ -4,32 +4,33 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// Writes a sealed segment anew: what is whole of it from its own file, and what is damaged from another
-/// replica. Put in place as a compaction is.
+/// The state machine that repairs a sealed segment. It copies valid batches from the local file and takes corrupt ones
+/// from another replica. The result is swapped in like a compacted segment.
 ///
-/// Each replica compacts for itself, and what one has dropped the other may still have: a value without the tombstone
-/// that is gone here, a record without the marker that tells of its transaction's end. So our own batches come back,
-/// known by their checksums, and nothing else. Only of a segment that was never compacted, if it is lost which batches
-/// it had, everything is taken, from a replica that has every offset.
+/// Replicas compact independently, so the other replica may still have records that were removed locally. Restoring
+/// those could bring back a value without its tombstone, or a record without its transaction marker. The repair
+/// therefore accepts only the batches that the local segment had, identified by CRC. There is one exception: if the
+/// segment was never compacted and its batches cannot be identified, the repair accepts all batches from a replica that
+/// has every offset.
 struct RepairWork: SegmentWork {
-    /// What is damaged, up to where our own file is whole again.
+    /// A corrupt range, which extends to the next valid batch in the local file.
     private struct Hole {
-        /// The end of the segment if nothing behind is whole.
+        /// The exclusive end offset. It is the end of the segment if no valid batch follows.
         let end: Offset
         let position: Int?
-        /// The batches of ours that lie there; nil where it is lost how many they are.
+        /// The local batches in the range, or nil if the corruption hides the batch boundaries.
         var batches: [Lost]?
-        /// Only they are taken.
+        /// True if only the batches listed in `batches` are accepted.
         var isExact: Bool
-        /// Where the other replica goes on.
+        /// The next offset to fetch from the other replica.
         var next: Offset
     }
 
-    /// A damaged batch.
+    /// The identity of a corrupt batch, used to recognize the other replica's copy.
     private struct Lost {
         let size: Int
-        /// The checksum that it tells, and that of its bytes: where only the checksum is damaged, or what it does not
-        /// cover, one of them is right.
+        /// The stored CRC and the computed CRC. The stored one is correct if the data is corrupt. The computed one is
+        /// correct if only the CRC field, or a field that it does not cover, is corrupt.
         let checksums: [UInt32]
 
         init(_ batch: RecordBatchView) {
@@ -44,19 +45,19 @@ struct RepairWork: SegmentWork {
 
     private enum Phase {
         case copying(position: Int)
-        /// Another replica's batches are wanted.
+        /// Waiting for batches from another replica.
         case wanting(Hole)
         case written
         case done
     }
 
-    /// Batches behind one another that may all be damaged before the rest is taken from another replica too.
+    /// The maximum number of consecutive corrupt batches. Beyond it, the rest of the segment is treated as corrupt.
     private static let damagedMax = 16
 
     private let source: CleaningPlan.Source
     private let isCompacted: Bool
     private let directory: String
-    /// Finds what the transaction index must say.
+    /// Computes the entries of the new transaction index.
     private var transactions: TransactionCheck
     private let epochs: LeaderEpochCache
     private let indexInterval: Int
@@ -65,12 +66,12 @@ struct RepairWork: SegmentWork {
     private var rewriter: SegmentRewriter?
     /// The next offset to be written.
     private var expected: Offset
-    /// Read from our own file, and written when the batch after it fits.
+    /// The last batch read from the local file. It is written once the next batch confirms its offsets.
     private var held: RecordBatchView?
 
     /// - Parameters:
-    ///   - isCompacted: whether anything of the segment may have been dropped.
-    ///   - aborted: the transactions that the segment's index tells of, as far as it can be read.
+    ///   - isCompacted: true if compaction may have removed records from the segment.
+    ///   - aborted: the entries of the segment's transaction index, if they could be read.
     init(
         _ source: CleaningPlan.Source, isCompacted: Bool, aborted: [AbortedTransaction],
         in directory: String,
@@ -145,10 +146,10 @@ struct RepairWork: SegmentWork {
             next: expected)
     }
 
-    /// What is lost from the batch on at which the scanner stands. Damage that goes on for long, or hides where batches
-    /// begin, ends the search for what is whole behind it.
+    /// Determines the corrupt range that starts at the scanner's position. The search for the next valid batch stops
+    /// after `damagedMax` corrupt batches, or when the batch boundaries are unreadable.
     ///
-    /// - Parameter doubted: the batch before, if one of the two tells a wrong offset.
+    /// - Parameter doubted: the preceding batch, if the offsets of the two overlap and either could be corrupt.
     private func hole(
         from scanner: BatchScanner, _ doubted: RecordBatchView?
     ) throws(LogError) -> Hole {
@@ -175,19 +176,20 @@ struct RepairWork: SegmentWork {
         return try scanner.batch(header).isCRCValid()
     }
 
-    /// What follows is damaged in itself: the batch before it is not to blame.
+    /// Writes the held batch and returns nil. Used when the next batch is itself corrupt, so the held one is not
+    /// suspect.
     private mutating func writeHeld() throws(LogError) -> RecordBatchView? {
         if let held { try write(held) }
         held = nil
         return nil
     }
 
-    /// The batch, if it is what was written there.
+    /// Returns the batch if its offsets, leader epoch and CRC are valid, and nil otherwise.
     private mutating func whole(
         _ header: RecordBatchHeader, _ scanner: inout BatchScanner
     ) throws(LogError) -> RecordBatchView? {
         if let held, header.baseOffset < held.header.nextOffset {
-            // One of the two tells a wrong offset.
+            // The offsets overlap, so either of the two batches may be corrupt.
             self.held = nil
             return nil
         }
@@ -211,14 +213,14 @@ struct RepairWork: SegmentWork {
         expected = batch.header.nextOffset
     }
 
-    /// Takes what another replica has from the wanted offset on.
+    /// Accepts another replica's batches, starting at the requested offset.
     mutating func supply(_ bytes: SharedBytes) throws(LogError) {
         guard case .wanting(var hole) = phase else { preconditionFailure("nothing is wanted") }
         held = nil
         do throws(LogError) {
             try fill(&hole, with: bytes)
         } catch {
-            // The next replica begins where something is missing.
+            // The fetch from the next replica starts at the first offset that is still missing.
             phase = .wanting(self.hole(upTo: hole.end, hole.position, hole.batches))
             throw error
         }
@@ -236,7 +238,7 @@ struct RepairWork: SegmentWork {
             guard header.baseOffset >= hole.next, header.nextOffset <= hole.end else {
                 throw .unexpectedOffset(expected: hole.next, found: header.baseOffset)
             }
-            // One that has not followed all leaders may have another history there.
+            // A replica that missed a leader change may have a divergent log here.
             guard isOfItsEpoch(header, epochs) else {
                 throw .unexpectedEpoch(header.partitionLeaderEpoch, at: header.baseOffset)
             }
@@ -255,7 +257,7 @@ struct RepairWork: SegmentWork {
             guard hole.next > begin else { throw .unexpectedOffset(expected: begin, found: .none) }
             phase = .wanting(hole)
         } else {
-            // It does not have what is lost, not as it was here.
+            // The other replica has no exact copy of the corrupt batches.
             guard hole.isExact, !isCompacted else {
                 throw .unexpectedOffset(expected: expected, found: hole.end)
             }

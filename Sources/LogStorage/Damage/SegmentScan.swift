@@ -3,31 +3,31 @@ public import Model
 internal import Ports
 internal import Records
 
-/// Re-reads one segment, in steps of about a megabyte: every batch by its checksum, and, if the segment is sealed,
-/// every entry of its indexes by the batch that it points at or tells of.
+/// An integrity check of one segment, run in steps of about one megabyte. It verifies the CRC of every batch and, for a
+/// sealed segment, checks every index entry against the batch that it refers to.
 ///
-/// A value: whoever has time does the next step. It holds the file open, so that a segment that is compacted or
-/// deleted meanwhile is read to its end; what is found then says nothing of the log (`PartitionLog.holds`).
+/// The scan is a value, so any thread can run the next step. It keeps the file open and completes even if the segment
+/// is compacted or deleted meanwhile. The result then no longer applies to the log (see `PartitionLog.holds`).
 public struct SegmentScan: Sendable {
-    /// What a step came to.
+    /// The result of one step.
     public enum Progress: Sendable {
         case more(bytes: Int)
         case whole(bytes: Int)
         case damaged(Damage)
-        /// The segment's files are gone.
+        /// The segment's files no longer exist.
         case gone
     }
 
-    /// What is wrong with a segment.
+    /// A description of the corruption found in a segment.
     public struct Damage: Hashable, Sendable {
         public let path: String
-        /// Everything before is as it was written.
+        /// The first corrupt offset. All batches below it are valid.
         public let offset: Offset
-        /// As far as can be told, everything from here on is too.
+        /// The exclusive end of the corrupt range. No corruption is known at or above it.
         public let end: Offset
         public let reason: String
 
-        /// Whether records are damaged, and not only what leads to them.
+        /// True if records are corrupt, false if only an index is.
         public var isInRecords: Bool { offset < end }
     }
 
@@ -48,13 +48,14 @@ public struct SegmentScan: Sendable {
     private var transactions: TransactionCheck
     private var maxTimestamp = Timestamp.none
     private let epochs: LeaderEpochCache
-    /// Where the last batch began: its own base offset is only known to be right when the next one fits.
+    /// The start offset of the previous batch. Its base offset is confirmed only when the next batch does not overlap
+    /// it.
     private var previous: Offset
     private let isSealed: Bool
-    /// Of the batches of one step, and whether they have a record for each offset.
+    /// The digest of the current step's batches. `hasAllRecords` is true if they have a record at every offset.
     private var digest = BatchDigest()
     private var hasAllRecords = true
-    /// What was read and found whole, one mark for each step, to be compared with other replicas.
+    /// The digests of the verified batches, one per step, for comparison with other replicas.
     public private(set) var marks: [DigestMark] = []
 
     init(_ segment: Segment, isSealed: Bool, epochs: LeaderEpochCache) {
@@ -73,7 +74,7 @@ public struct SegmentScan: Sendable {
         times = IndexCheck(path: segment.path(.timeIndex))
     }
 
-    /// Reads on. Blocks on the disk.
+    /// Verifies the next part of the segment. Blocks on disk I/O.
     public mutating func step() throws(LogError) -> Progress {
         let file: any File
         do throws(LogError) {
@@ -125,7 +126,7 @@ public struct SegmentScan: Sendable {
         let opened = try onDisk { () throws(FileError) in try fileSystem.open(path, .read) }
         opened.watchDisk()
         file = opened
-        // What an open segment's say is partly in memory.
+        // The active segment's indexes are partly in memory, so their files cannot be verified.
         guard isSealed else { return opened }
         var offsetIndex = OffsetIndex(
             baseOffset: baseOffset, path: offsets.path, on: fileSystem)
@@ -138,7 +139,7 @@ public struct SegmentScan: Sendable {
         return opened
     }
 
-    /// What is wrong with the batch, or with the entries that point at it.
+    /// Verifies a batch and the index entries that refer to it. Returns the corruption, or nil if there is none.
     private mutating func fault(
         of header: RecordBatchHeader, _ scanner: inout BatchScanner
     ) throws(LogError) -> Progress? {
@@ -182,9 +183,9 @@ public struct SegmentScan: Sendable {
 }
 
 extension RecordBatchView {
-    /// The end of a transaction that a batch tells; nil of any other batch.
+    /// Returns the batch's transaction marker, or nil if it has none.
     func marker() throws(LogError) -> EndTransactionMarker? {
-        // One without records was compacted.
+        // An empty control batch had its marker removed by compaction.
         guard header.isControl, header.isTransactional, header.recordCount > 0 else { return nil }
         do throws(RecordBatchError) {
             return try endTransactionMarker()
@@ -194,33 +195,33 @@ extension RecordBatchView {
     }
 }
 
-/// Whether the epoch of a batch, which its checksum does not cover, is that which began last before it. Of what lies
-/// below the start of the log nobody knows that any more.
+/// Returns true if the batch's leader epoch, which the CRC does not cover, matches the leader epoch cache. Batches
+/// below the log start offset always pass, because the cache no longer covers them.
 func isOfItsEpoch(_ header: RecordBatchHeader, _ epochs: LeaderEpochCache) -> Bool {
     guard let epoch = epochs.epoch(at: header.baseOffset) else { return true }
     return header.partitionLeaderEpoch <= .none || header.partitionLeaderEpoch == epoch
 }
 
-/// Entries of an index on their way along the log.
+/// A cursor over the index entries that the scan has not verified yet.
 private struct IndexCheck<Entry: Sendable>: Sendable {
     let path: String
     var entries: ArraySlice<Entry> = []
 
     init(path: String) { self.path = path }
 
-    /// Takes the entries that the walk has come to.
+    /// Removes and returns the entries that the scan has reached.
     mutating func take(while isReached: (Entry) -> Bool) -> ArraySlice<Entry> {
         let taken = entries.prefix(while: isReached)
         entries = entries.dropFirst(taken.count)
         return taken
     }
 
-    /// Entries that point at nothing.
+    /// Reports corruption if entries remain after the last batch.
     func leftover(at end: Offset) -> SegmentScan.Damage? {
         entries.isEmpty ? nil : damage(at: end)
     }
 
-    /// All batches are whole: the damage begins behind them.
+    /// Describes a corrupt index. The offset range is empty because no records are affected.
     func damage(at end: Offset) -> SegmentScan.Damage {
         SegmentScan.Damage(
             path: path, offset: end, end: end, reason: "an entry that points at no batch")

@@ -2,23 +2,23 @@ internal import Model
 internal import ProducerState
 internal import Records
 
-/// What the transaction index of a segment must say, as the segment's own batches tell it. The file has no checksum
-/// (Kafka's format), and what is read from it decides which records a consumer skips.
+/// A check of a segment's transaction index against the segment's batches, which also computes the correct entries. The
+/// file has no checksum in Kafka's format, and its entries decide which records a consumer skips.
 ///
-/// Batches come in the order of their offsets. What lies in the segment as a whole is known exactly. Where a
-/// transaction that began below it did so is taken from the claimed entry, if it is possible; so is what
-/// compaction may have taken the evidence of.
+/// Batches must be passed in offset order. Entries for transactions that lie entirely in the segment are computed
+/// exactly. For a transaction that started in an earlier segment, or whose batches compaction may have removed, the
+/// stored entry is accepted if it is plausible.
 struct TransactionCheck: Sendable {
     private let base: Offset
-    /// Entries of which the markers are still ahead.
+    /// The stored entries whose markers have not been reached yet.
     private var claimed: ArraySlice<AbortedTransaction>
-    /// Where the transactions began that are under way.
+    /// The first offset of each open transaction.
     private var open: [ProducerID: Offset] = [:]
-    /// Producers of which a marker was passed: their next transaction begins in the segment.
+    /// Producers for which a marker was seen. Their next transaction is known to start in this segment.
     private var ended: Set<ProducerID> = []
     private var next: Offset
     private var isCompacted = false
-    /// What the index must say of what was passed.
+    /// The correct index entries for the batches passed so far.
     private(set) var right: [AbortedTransaction] = []
     private(set) var hasWrongEntry = false
 
@@ -28,10 +28,10 @@ struct TransactionCheck: Sendable {
         next = base
     }
 
-    /// Whether the claimed entries are not those that the segment, now passed, must have.
+    /// True if the stored entries differ from the correct ones. Valid after the last batch has been passed.
     var isWrong: Bool { hasWrongEntry || !claimed.isEmpty }
 
-    /// Passes a whole batch; of a control batch with what it says.
+    /// Processes a valid batch. For a control batch, `marker` is its transaction marker.
     mutating func pass(_ batch: RecordBatchHeader, _ marker: EndTransactionMarker?) {
         if batch.baseOffset > next || !batch.hasAllRecords { isCompacted = true }
         next = batch.nextOffset
@@ -59,18 +59,18 @@ struct TransactionCheck: Sendable {
         if let entry { right.append(entry) }
     }
 
-    /// The entry of an aborted transaction; nil if there was none to abort.
+    /// Returns the index entry for an abort marker, or nil if the producer had no transaction to abort.
     ///
     /// - Parameters:
-    ///   - first: its first batch here.
-    ///   - isKnown: that it did not begin below the segment.
+    ///   - first: the offset of the transaction's first batch in this segment.
+    ///   - isKnown: true if the transaction cannot have started in an earlier segment.
     private func aborted(
         by batch: RecordBatchHeader, from first: Offset?, isKnown: Bool,
         _ claim: AbortedTransaction?
     ) -> AbortedTransaction? {
         let stable = open.values.min() ?? batch.nextOffset
         if let claim, claim.producerID == batch.producerID, claim.lastStableOffset >= .zero {
-            // One that is open longer may have begun below, or be compacted away.
+            // An older open transaction may have started in an earlier segment or been removed by compaction.
             let isStable =
                 claim.lastStableOffset == stable || claim.lastStableOffset < base
                 || (isCompacted && claim.lastStableOffset < stable)
@@ -78,7 +78,7 @@ struct TransactionCheck: Sendable {
                 return claim
             }
         }
-        // Too low an offset only has a reader look further.
+        // A last stable offset that is too low is safe: it only makes a fetch search more index entries.
         let known = base == .zero ? stable : min(stable, base - 1)
         return first.map { first in
             AbortedTransaction(

@@ -1,6 +1,6 @@
 internal import Model
 
-/// A time as Java prints it: `Sat Nov 21 09:23:39 UTC 2026`.
+/// A formatter for dates in Java's default format: `Sat Nov 21 09:23:39 UTC 2026`.
 enum CalendarText {
     private static let days = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"]
     private static let months = [

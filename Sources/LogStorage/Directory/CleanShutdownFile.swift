@@ -2,14 +2,14 @@ internal import Bytes
 public import Model
 public import Ports
 
-/// `.kafka_cleanshutdown`: all logs of the directory were closed in order. It is read and removed
-/// at the start, before anything is written, and made as the very last thing of an orderly stop.
+/// The `.kafka_cleanshutdown` marker file, which indicates that all logs in the directory were closed cleanly (Kafka's
+/// `CleanShutdownFileHandler`). Startup reads and removes it before any write. A clean shutdown creates it last.
 public struct CleanShutdownFile: Sendable {
     public static let name = ".kafka_cleanshutdown"
 
-    /// What it says.
+    /// The contents of the marker file.
     public struct Mark: Hashable, Sendable {
-        /// Epoch of the registration that stopped (KIP-966), -1 if the file does not tell.
+        /// The broker epoch at shutdown (KIP-966), or -1 if the file contains none.
         public let brokerEpoch: BrokerEpoch
     }
 
@@ -19,13 +19,13 @@ public struct CleanShutdownFile: Sendable {
         file = AtomicFile(fileSystem: fileSystem, path: PathName.join(directory, Self.name))
     }
 
-    /// The mark; nil after an unclean stop.
+    /// Reads the marker. Returns nil after an unclean shutdown.
     public func read() throws(LogError) -> Mark? {
         try file.read().map { Mark(brokerEpoch: Self.epoch(in: $0.utf8 ?? "")) }
     }
 
-    /// The mark, removed so durably that a crash from now on is seen as one; nil after an unclean
-    /// stop. Its being there is what counts: contents that cannot be read only lose the epoch.
+    /// Reads the marker and removes it durably, so that a later crash is detected. Returns nil after an unclean
+    /// shutdown. A marker with unparsable contents still indicates a clean shutdown, but has no broker epoch.
     public func take() throws(LogError) -> Mark? {
         guard let mark = try read() else { return nil }
         try onDisk { () throws(FileError) in
@@ -35,14 +35,13 @@ public struct CleanShutdownFile: Sendable {
         return mark
     }
 
-    /// Writes the mark durably.
+    /// Writes the marker durably.
     public func write(brokerEpoch: BrokerEpoch) throws(FileError) {
         let text = "{\"version\":0,\"brokerEpoch\":\(brokerEpoch.rawValue)}"
         try file.replace(with: SharedBytes(utf8: text))
     }
 
-    /// The number after the one key that matters. JSON proper is read elsewhere; this file has one
-    /// shape.
+    /// Extracts the `brokerEpoch` value. The file has a fixed shape, so no JSON parser is needed.
     private static func epoch(in text: String) -> BrokerEpoch {
         let key = "\"brokerEpoch\""
         let parts = text.split(separator: key, maxSplits: 1, omittingEmptySubsequences: false)

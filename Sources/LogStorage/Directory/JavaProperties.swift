@@ -1,9 +1,10 @@
 internal import Bytes
 
-/// Java's properties format, as far as Kafka's own files use it: `key=value` lines, `#` and `!`
-/// comments, backslash escapes and continued lines.
+/// A parser and writer for the subset of Java's properties format that Kafka's files use: `key=value` lines, `#` and
+/// `!` comments, backslash escapes and line continuations.
 enum JavaProperties {
-    /// The entries of the text; later ones win. Nil if it is not UTF-8 or an escape is cut off.
+    /// Parses the entries. The last value of a duplicate key wins. Returns nil for invalid UTF-8 or an incomplete
+    /// escape.
     static func parse(_ bytes: SharedBytes) -> [String: String]? {
         guard let text = bytes.utf8 else { return nil }
         var entries: [String: String] = [:]
@@ -29,7 +30,7 @@ enum JavaProperties {
         line.reversed().prefix { $0 == "\\" }.count % 2 == 1
     }
 
-    /// Splits at the first `=`, `:` or blank that is not escaped.
+    /// Splits a line at the first unescaped `=`, `:` or whitespace.
     private static func entry(_ line: String) -> (key: String, value: String)? {
         var isEscaped = false
         var index = line.startIndex
@@ -73,7 +74,7 @@ enum JavaProperties {
         return result
     }
 
-    /// The text of `entries`, sorted by key, under the comment with the date that Java writes.
+    /// Serializes `entries` sorted by key, preceded by a date comment as Java writes it.
     static func render(_ entries: [String: String], at time: String) -> SharedBytes {
         var text = "#\n#\(time)\n"
         for (key, value) in entries.sorted(by: { $0.key < $1.key }) {

@@ -1,32 +1,31 @@
 public import Model
 public import Ports
 
-/// One of the directories of `log.dirs`: which logs lie in it, what its checkpoints say, and that
-/// it is ours alone.
+/// One directory of `log.dirs`. It holds the directory's exclusive lock, lists its logs, and reads and writes its
+/// checkpoint files.
 ///
-/// A value of facts and plain calls: when to call them, and on which thread, is the owner's
-/// business. All calls may block on the disk.
+/// The caller decides when and on which thread to call the methods. All of them may block on disk I/O.
 public final class LogDirectory: Sendable {
     public let path: String
     public let fileSystem: any FileSystem
     private let lock: any DirectoryLock
 
-    /// Locks the directory for this process. Throws `.file` of kind `locked` if another uses it,
-    /// `notFound` if there is none.
+    /// Locks the directory for this process. Throws `.file` with kind `locked` if another process uses it, or with kind
+    /// `notFound` if it does not exist.
     public init(_ path: String, on fileSystem: any FileSystem) throws(LogError) {
         self.path = path
         self.fileSystem = fileSystem
         lock = try onDisk { () throws(FileError) in try fileSystem.lock(path) }
     }
 
-    /// Gives the directory up.
+    /// Releases the directory lock.
     public func release() { lock.release() }
 
-    /// A node with less room than this could not even say who leads.
+    /// The minimum free space in bytes. With less, a node could not even persist leader changes.
     private static let roomMin: Int64 = 1 << 16
 
-    /// Refuses a full disk before anything is written to it. `path` may not exist yet, or some of its
-    /// parents.
+    /// Throws `.file` with kind `noSpace` if the disk is full. Call this before the first write. `path` and its parents
+    /// need not exist yet.
     public static func checkRoom(
         at path: String, on fileSystem: any FileSystem
     ) throws(LogError) {
@@ -43,7 +42,7 @@ public final class LogDirectory: Sendable {
         }
     }
 
-    /// What the operator must do about an error of opening a directory.
+    /// Returns a message for the operator that explains an error from opening a directory and how to fix it.
     public static func remedy(for error: LogError, at path: String) -> String {
         guard case .file(let error) = error else { return error.description }
         switch error.kind {
@@ -64,43 +63,44 @@ public final class LogDirectory: Sendable {
         }
     }
 
-    // MARK: What it holds
+    // MARK: Reading the directory
 
-    /// What of one directory is known before its logs are opened.
+    /// The directory listing and checkpoint values that are read before the logs are opened.
     public struct Contents: Sendable {
         /// The partitions' logs with their paths, sorted.
         public var logs: [(partition: TopicPartition, path: String)] = []
         /// Paths of logs that were deleted and are still to be removed.
         public var deleted: [String] = []
-        /// Copies of logs on their way into this directory, sorted.
+        /// Future logs (copies that are being moved into this directory), sorted by partition.
         public var futures: [(partition: TopicPartition, path: String)] = []
-        /// Paths of logs set aside, and directories of no known meaning.
+        /// Paths of stray logs and of unrecognized directories.
         public var ignored: [String] = []
         /// Names of plain files, sorted.
         public var files: [String] = []
-        /// Whether the last stop was orderly, and as which registration.
+        /// The clean shutdown marker with its broker epoch, or nil after an unclean shutdown.
         public var cleanShutdown: CleanShutdownFile.Mark?
         public var recoveryPoints: [TopicPartition: Offset] = [:]
-        /// The file of the recovery points is damaged.
+        /// True if the recovery point checkpoint file is corrupt.
         public var areRecoveryPointsLost = false
-        /// Kafka has used the directory last.
+        /// True if Apache Kafka was the last to use the directory.
         public var wasKafkas = false
         public var logStarts: [TopicPartition: Offset] = [:]
         public var highWatermarks: [TopicPartition: Offset] = [:]
-        /// Kafka has written them last. It leaves the file as it is once the directory's last log is gone.
+        /// True if Apache Kafka last wrote the high watermark checkpoint. Kafka leaves that file stale after the
+        /// directory's last log is removed.
         public var areHighWatermarksKafkas = false
         public var cleanerPoints: [TopicPartition: Offset] = [:]
-        /// Logs of which only the files of another directory tell, which they have left.
+        /// Logs that were moved here and have checkpoint entries only in their previous directory.
         public var movedHere: Set<TopicPartition> = []
-        /// Checkpoint files that were damaged, in words; they count as empty.
+        /// Descriptions of corrupt checkpoint files. Such files are treated as empty.
         public var faults: [String] = []
 
-        /// Logs that had records, as the checkpoints say, and are gone without having been deleted; sorted. Whoever
-        /// removes the files of a deleted log does it when the checkpoints say nothing of it any more.
+        /// Returns the sorted partitions that had records according to the checkpoints, but whose logs are missing and
+        /// were not deleted. The files of a deleted log are removed only after its checkpoint entries.
         ///
-        /// - Parameter present: the logs of all directories, for one may have been moved by hand.
+        /// - Parameter present: the logs in all directories, because an operator may have moved a log manually.
         public func missing(from present: Set<TopicPartition>) -> [TopicPartition] {
-            /// A deleted log's name without the id that tells deletions of one partition apart.
+            /// Returns a deleted log's directory name without its unique id and suffix.
             func stem(_ path: String) -> Substring {
                 let name = path.split(separator: "/").last ?? ""
                 return name[..<(name.lastIndex(of: ".") ?? name.endIndex)]
@@ -116,8 +116,8 @@ public final class LogDirectory: Sendable {
             }.sorted()
         }
 
-        /// What is known about one log, to open it with. A damaged log start file cannot be told
-        /// from one without an entry: the log then begins at its first segment.
+        /// Returns the checkpointed state for opening one log. A corrupt log start offset checkpoint is treated like a
+        /// missing entry, so the log then starts at its first segment.
         public func history(of partition: TopicPartition) -> LogHistory {
             var history = LogHistory(
                 wasCleanShutdown: cleanShutdown != nil,
@@ -130,18 +130,18 @@ public final class LogDirectory: Sendable {
         }
     }
 
-    /// Which topic of its name the log at `path` is of (KIP-516); nil if nothing there tells.
+    /// Returns the topic id (KIP-516) of the log at `path`, or nil if it is missing or unreadable.
     public func topicID(ofLogAt path: String) -> TopicID? {
         do throws(LogError) {
             return try PartitionMetadataFile(in: path, on: fileSystem).read()
         } catch {
-            // Not knowing is the safe answer: the log may then be anybody's.
+            // Nil is the safe result: the caller must then assume that the log could belong to any topic id.
             return nil
         }
     }
 
-    /// Whether nothing at `path` tells which topic the log is of: the file is not there, or not whole. One that
-    /// cannot be read may tell.
+    /// Returns true if the `partition.metadata` file at `path` is missing or corrupt. Returns false after an I/O error,
+    /// because the file may still contain a topic id.
     public func lacksTopicID(logAt path: String) -> Bool {
         do throws(LogError) {
             return try PartitionMetadataFile(in: path, on: fileSystem).read() == nil
@@ -152,13 +152,13 @@ public final class LogDirectory: Sendable {
         }
     }
 
-    /// The mark of an orderly stop, which `takeContents` takes away; nil if there is none.
+    /// Reads the clean shutdown marker without removing it. Returns nil if there is none.
     public func cleanShutdown() throws(LogError) -> CleanShutdownFile.Mark? {
         try CleanShutdownFile(in: path, on: fileSystem).read()
     }
 
-    /// Reads everything that opening the logs needs, and takes the mark of an orderly stop away:
-    /// from now on a crash is one.
+    /// Reads everything needed to open the logs, and removes the clean shutdown marker so that a later crash is
+    /// detected.
     public func takeContents() throws(LogError) -> Contents {
         var contents = Contents()
         for entry in try onDisk({ () throws(FileError) in try fileSystem.list(path) }) {
@@ -201,15 +201,15 @@ public final class LogDirectory: Sendable {
         }
     }
 
-    // MARK: Changing it
+    // MARK: Modifying the directory
 
-    /// Where a partition's log lies or will lie.
+    /// Returns the path of a partition's log, whether or not it exists.
     public func path(of partition: TopicPartition) -> String {
         PathName.join(path, partition.description)
     }
 
-    /// A directory that was removed, or whose disk was unmounted, goes on under the files that are open. Whoever makes
-    /// new ones would write them beside what it held.
+    /// Throws if the directory was removed or its disk unmounted. Open files keep working in that case, but new files
+    /// would be created apart from the existing data.
     public func checkPresent() throws(FileError) {
         let mark = PathName.join(path, MetaProperties.fileName)
         guard fileSystem.exists(mark) else {
@@ -226,7 +226,7 @@ public final class LogDirectory: Sendable {
         try OffsetCheckpoint(kind, in: path, on: fileSystem).write(offsets)
     }
 
-    /// The last act of an orderly stop, once every log was closed and the checkpoints are written.
+    /// Writes the clean shutdown marker. Call this last, after all logs are closed and the checkpoints are written.
     public func markCleanShutdown(brokerEpoch: BrokerEpoch) throws(FileError) {
         try CleanShutdownFile(in: path, on: fileSystem).write(brokerEpoch: brokerEpoch)
     }

@@ -1,24 +1,24 @@
 public import Model
 
-/// What the name of a directory inside a log directory says.
+/// The parsed name of a subdirectory of a log directory.
 public enum LogDirectoryName: Hashable, Sendable {
     /// A partition's log.
     case log(TopicPartition)
     /// The metadata quorum's log.
     case metadata
-    /// A log that was deleted and waits for its removal.
+    /// A deleted log whose files have not been removed yet.
     case deleted(String)
-    /// A copy of a log that moves between directories.
+    /// A future log: the copy of a log that is being moved between log directories.
     case future(TopicPartition, name: String)
-    /// A log whose partition is not, or no longer, of this broker.
+    /// A stray log, whose partition is not assigned to this broker.
     case stray(String)
-    /// None of ours.
+    /// An unrecognized directory.
     case other(String)
 
     static let deletedSuffix = "-delete"
     static let futureSuffix = "-future"
     static let straySuffix = "-stray"
-    /// A file name may be this long.
+    /// The maximum length of a file name.
     static let lengthMax = 255
 
     public init(_ name: String) {
@@ -45,18 +45,18 @@ public enum LogDirectoryName: Hashable, Sendable {
         return TopicPartition(Identifier(String(name[..<dash])), partition)
     }
 
-    /// The name under which a deleted log waits: `<topic>-<n>.<32 hex digits>-delete`, the topic
-    /// cut where the whole would be too long.
+    /// Returns the directory name for a deleted log: `<topic>-<n>.<32 hex digits>-delete`. The topic is shortened if
+    /// the name would be too long.
     public static func deleted(_ partition: TopicPartition, _ uniqueID: UUID) -> String {
         named(partition, uniqueID, deletedSuffix)
     }
 
-    /// The name of a copy on its way into this directory.
+    /// Returns the directory name for a future log.
     public static func future(_ partition: TopicPartition, _ uniqueID: UUID) -> String {
         named(partition, uniqueID, futureSuffix)
     }
 
-    /// The name under which a log is set aside that does not belong here.
+    /// Returns the directory name for a stray log.
     public static func stray(_ partition: TopicPartition, _ uniqueID: UUID) -> String {
         named(partition, uniqueID, straySuffix)
     }

@@ -2,19 +2,18 @@ internal import Bytes
 public import Model
 public import Ports
 
-/// `meta.properties`: to which cluster, node and identity a log directory belongs (KIP-631,
-/// KIP-853).
+/// The contents of `meta.properties`: the cluster id, node id and directory id of a log directory (KIP-631, KIP-853).
 public struct MetaProperties: Hashable, Sendable {
     public static let fileName = "meta.properties"
     private static let sizeMax = 64 << 10
 
-    /// 1, or 0 of a directory that was written before KRaft.
+    /// The format version: 1, or 0 for a directory that was written before KRaft.
     public var version: Int
     public var clusterID: String?
     public var nodeID: BrokerID?
     public var directoryID: DirectoryID?
 
-    /// What formatting writes.
+    /// Creates the properties that formatting a directory writes.
     public init(
         version: Int = 1, clusterID: String?, nodeID: BrokerID?, directoryID: DirectoryID?
     ) {
@@ -24,7 +23,8 @@ public struct MetaProperties: Hashable, Sendable {
         self.directoryID = directoryID
     }
 
-    /// The file of `directory`, nil if it was never formatted. Throws `corruptFile` or `.file`.
+    /// Reads the file in `directory`. Returns nil if the directory was never formatted. Throws `corruptFile` or
+    /// `.file`.
     public static func read(
         in directory: String, on fileSystem: any FileSystem
     ) throws(LogError) -> MetaProperties? {
@@ -71,8 +71,8 @@ public struct MetaProperties: Hashable, Sendable {
             with: JavaProperties.render(entries, at: CalendarText.render(now)))
     }
 
-    /// What is wrong with using a directory with these properties for this node: nil if nothing.
-    /// The words name the directory and the remedy.
+    /// Returns an error message if the directory belongs to another cluster or node, and nil otherwise. The message
+    /// names the directory and the remedy.
     public func mismatch(
         clusterID expected: String, nodeID node: BrokerID, in directory: String
     ) -> String? {

@@ -1,8 +1,8 @@
 internal import Bytes
 internal import Ports
 
-/// A small file that is at every moment wholly the old one or wholly the new one: written beside
-/// itself under `.tmp`, synced, renamed, and its directory synced.
+/// A small file that is replaced atomically. The new contents are written to a `.tmp` file, which is synced and
+/// renamed. Then the directory is synced.
 struct AtomicFile {
     let fileSystem: any FileSystem
     let path: String
@@ -11,7 +11,7 @@ struct AtomicFile {
 
     var directory: String { PathName.parent(of: path) }
 
-    /// The contents, or nil if there is no such file. A file above `limit` bytes is refused unread.
+    /// Returns the contents, or nil if the file does not exist. Throws without reading if it exceeds `limit` bytes.
     func read(limit: Int = LogLimit.textFile) throws(LogError) -> SharedBytes? {
         do throws(FileError) {
             let file = try fileSystem.open(path, .read)
@@ -29,8 +29,8 @@ struct AtomicFile {
         }
     }
 
-    /// Replaces the contents. With `isDurable` it survives a power cut once this returns; without,
-    /// the caller syncs the file that is returned and the directory later.
+    /// Replaces the contents. With `isDurable`, they survive a power failure once this returns. Otherwise the caller
+    /// must later sync the returned file and the directory.
     @discardableResult
     func replace(with bytes: SharedBytes, isDurable: Bool = true) throws(FileError) -> any File {
         let temporary = path + Self.temporarySuffix
@@ -47,8 +47,8 @@ struct AtomicFile {
         return file
     }
 
-    /// What a full disk did not take whole must not take room from others. Should that fail too, the next
-    /// replacement begins by emptying the file.
+    /// Empties a partially written temporary file to free its space on a full disk. A failure is ignored, because the
+    /// next replacement truncates the file anyway.
     private func giveUp(_ file: any File) {
         do throws(FileError) {
             try file.truncate(to: 0)

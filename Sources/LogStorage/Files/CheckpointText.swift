@@ -1,25 +1,25 @@
 internal import Bytes
 
-/// The text form that Kafka's checkpoint files share: a version, a count, and as many lines of
-/// fields with white space between them.
+/// The text format of Kafka's checkpoint files: a version, an entry count, and one line of whitespace-separated fields
+/// per entry.
 ///
-/// The form has no room for a checksum, and a bit that flips in a start offset would hide records for good.
-/// Readers, Kafka's too, pass over blanks at the end of a line: so the last line ends in 32 of them, a
-/// CRC-32C of all before in tabs (1) and spaces (0). A file without them, as Kafka writes it, is taken at its
-/// word.
+/// The format has no checksum field, yet a flipped bit in a log start offset would hide records permanently. All
+/// readers, including Kafka, ignore trailing whitespace. The last line therefore ends with a "seal": the CRC-32C of all
+/// preceding bytes, encoded as 32 tabs (1) and spaces (0). A file without a seal, as Kafka writes it, is accepted
+/// unverified.
 enum CheckpointText {
     static let version = 0
     private static let sealLength = 32
     private static let (space, tab) = (UInt8(0x20), UInt8(0x09))
     private static let (lineFeed, carriageReturn) = (UInt8(0x0A), UInt8(0x0D))
 
-    /// The lines' fields. Throws if version or count are not what the lines bear out.
+    /// Returns the fields of each entry. Throws `corruptFile` if the checksum, the version or a count is wrong.
     static func parse(
         _ bytes: SharedBytes, fieldCount: Int, path: String
     ) throws(LogError) -> [[Substring]] {
         try checkSeal(of: bytes, path: path)
         guard let text = bytes.utf8 else { throw .corruptFile(path: path, reason: "not UTF-8") }
-        // By bytes: to find whole characters costs ten times as much, and a start reads a file for each log.
+        // Split on bytes. Splitting on characters is ten times slower, and startup parses one file per log.
         var lines = text.utf8.split(separator: lineFeed)[...]
         guard let first = lines.popFirst(), Int(Substring(first).trimmed) == version else {
             throw .corruptFile(path: path, reason: "the first line is not version \(version)")
@@ -44,7 +44,7 @@ enum CheckpointText {
         return rows
     }
 
-    /// Version, count and `lines`, each ended by a line feed, the last one sealed.
+    /// Serializes the version, the count and `lines`, and appends the checksum to the last line.
     static func render(_ lines: [String]) -> SharedBytes {
         var writer = ByteWriter(capacity: 16 + lines.count * 24 + sealLength)
         writer.utf8("\(version)\n\(lines.count)\n")
@@ -63,7 +63,7 @@ enum CheckpointText {
         }
     }
 
-    /// Whether it has rows and no seal: then Kafka has written it.
+    /// Returns true if the file has entries but no checksum, which means that Kafka wrote it.
     static func isKafkas(_ bytes: SharedBytes) -> Bool {
         let text = bytes.utf8 ?? ""
         let lines = text.utf8.split(separator: lineFeed)
@@ -76,7 +76,7 @@ enum CheckpointText {
         let end = isEnded ? bytes.count - 1 : bytes.count
         var start = end
         while start > 0, isBlank(bytes[start - 1]) { start -= 1 }
-        // One blank, or none, is somebody else's end of a line.
+        // Zero or one trailing whitespace byte is another writer's line ending, not a checksum.
         guard end - start > 1 else { return }
         let sum = bytes[start..<end].array.reduce(UInt32(0)) { $0 << 1 | ($1 == tab ? 1 : 0) }
         guard end - start == sealLength, sum == bytes.crc32c(0..<start) else {
@@ -90,7 +90,7 @@ enum CheckpointText {
 }
 
 extension Substring {
-    /// Without blanks at either end.
+    /// The substring without leading and trailing whitespace.
     var trimmed: Substring {
         var rest = self
         while let first = rest.first, first.isWhitespace { rest.removeFirst() }

@@ -2,7 +2,7 @@ internal import Bytes
 internal import Ports
 
 extension File {
-    /// Exactly `count` bytes; a file that ends before them is an error of the disk.
+    /// Reads exactly `count` bytes. A short read is reported as a disk error.
     func readExactly(at offset: Int64, count: Int) throws(LogError) -> SharedBytes {
         let bytes = try onDisk { () throws(FileError) in try read(at: offset, count: count) }
         guard bytes.count == count else {

@@ -2,8 +2,8 @@ internal import Bytes
 internal import Model
 internal import Ports
 
-/// `leader-epoch-checkpoint`: the epochs of a log with the first offset of each, `epoch offset` by
-/// line.
+/// The `leader-epoch-checkpoint` file, which has one `epoch startOffset` line per leader epoch of a log (Kafka's
+/// `LeaderEpochCheckpointFile`).
 struct LeaderEpochFile {
     static let name = "leader-epoch-checkpoint"
 
@@ -13,7 +13,7 @@ struct LeaderEpochFile {
         file = AtomicFile(fileSystem: fileSystem, path: PathName.join(directory, Self.name))
     }
 
-    /// The entries, or nil if there is no file. Throws if they do not ascend in both columns.
+    /// Returns the entries, or nil if the file does not exist. Throws if the epochs or the offsets do not ascend.
     func read() throws(LogError) -> [LeaderEpochCache.Entry]? {
         guard let bytes = try file.read() else { return nil }
         var entries: [LeaderEpochCache.Entry] = []

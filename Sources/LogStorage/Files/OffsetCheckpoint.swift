@@ -2,11 +2,12 @@ internal import Bytes
 public import Model
 public import Ports
 
-/// A file of one offset per partition in a log directory: `recovery-point-offset-checkpoint`,
+/// A checkpoint file with one offset per partition (Kafka's `OffsetCheckpointFile`):
+/// `recovery-point-offset-checkpoint`,
 /// `replication-offset-checkpoint` (high watermarks), `log-start-offset-checkpoint` and
 /// `cleaner-offset-checkpoint`. Lines are `topic partition offset`.
 public struct OffsetCheckpoint: Sendable {
-    /// Which of the four.
+    /// The four checkpoint files of a log directory. The raw value is the file name.
     public enum Kind: String, Sendable, CaseIterable {
         case recoveryPoint = "recovery-point-offset-checkpoint"
         case highWatermark = "replication-offset-checkpoint"
@@ -21,12 +22,11 @@ public struct OffsetCheckpoint: Sendable {
             fileSystem: fileSystem, path: PathName.join(directory, kind.rawValue))
     }
 
-    /// What the file holds; nothing if there is none. A damaged file is `corruptFile`: the caller
-    /// goes on as if it were missing, which costs a longer recovery but never data, and says so in
-    /// the log.
+    /// Returns the offsets, which are empty if the file does not exist. Throws `corruptFile` for a corrupt file. The
+    /// caller should log that and treat the file as missing, which lengthens recovery but loses no data.
     public func read() throws(LogError) -> [TopicPartition: Offset] { try contents().offsets }
 
-    /// The same, and whether Kafka was the last to write it.
+    /// Like `read`, but also returns whether Kafka last wrote the file.
     func contents() throws(LogError) -> (offsets: [TopicPartition: Offset], areKafkas: Bool) {
         guard let bytes = try file.read() else { return ([:], false) }
         var offsets: [TopicPartition: Offset] = [:]
@@ -39,7 +39,7 @@ public struct OffsetCheckpoint: Sendable {
         return (offsets, CheckpointText.isKafkas(bytes))
     }
 
-    /// Replaces the file durably. Blocks on the disk: call it from the directory's own thread.
+    /// Replaces the file durably. Blocks on disk I/O, so call it on the log directory's thread.
     public func write(_ offsets: [TopicPartition: Offset]) throws(FileError) {
         let lines = offsets.sorted { $0.key < $1.key }.map {
             "\($0.key.topic) \($0.key.partition) \($0.value.rawValue)"

@@ -1,6 +1,6 @@
 internal import Ports
 
-/// Runs file operations whose failure is the log's failure.
+/// Runs file operations and wraps any `FileError` in a `LogError`.
 @inline(__always)
 func onDisk<Result>(
     _ body: () throws(FileError) -> Result
@@ -12,7 +12,7 @@ func onDisk<Result>(
     }
 }
 
-/// Runs syncs whose failure is the log's failure.
+/// Runs sync operations and wraps any `FileError` in a `LogError`, marked as a sync failure.
 func syncing(_ body: () throws(FileError) -> Void) throws(LogError) {
     do throws(FileError) {
         try body()

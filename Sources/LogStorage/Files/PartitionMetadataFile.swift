@@ -2,7 +2,7 @@ internal import Bytes
 internal import Model
 internal import Ports
 
-/// `partition.metadata`: which life of a topic a partition directory belongs to (KIP-516).
+/// The `partition.metadata` file, which stores the topic id of a partition directory (KIP-516).
 struct PartitionMetadataFile {
     static let name = "partition.metadata"
 

@@ -1,4 +1,4 @@
-/// Names of directories and files, by text alone.
+/// String operations on paths and file names. None of them accesses the file system.
 enum PathName {
     /// Everything before the last slash.
     static func parent(of path: String) -> String {
@@ -12,13 +12,13 @@ enum PathName {
 
     private static let zeros = String(repeating: "0", count: 20)
 
-    /// `value` with zeros before it up to `width` digits, 20 at most. `value` is not negative.
+    /// Pads a non-negative `value` with leading zeros to `width` digits. `width` is at most 20.
     static func padded(_ value: Int64, width: Int) -> String {
         let digits = String(value)
         return String(Substring(zeros.utf8.prefix(max(0, width - digits.utf8.count)))) + digits
     }
 
-    /// The number that `digits` writes if it is exactly `width` decimal digits and fits 63 bits.
+    /// Parses exactly `width` decimal digits. Returns nil for other input, or if the number exceeds 63 bits.
     static func number(_ digits: Substring, width: Int) -> Int64? {
         guard digits.utf8.count == width else { return nil }
         guard digits.utf8.allSatisfy({ (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) })

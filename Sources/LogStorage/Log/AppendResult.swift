@@ -1,30 +1,29 @@
 public import Model
 public import ProducerState
 
-/// What an append did.
+/// The result of a successful append (Kafka's `LogAppendInfo`).
 public struct AppendResult: Hashable, Sendable {
-    /// First offset the batch took.
+    /// The offset of the first appended record.
     public let firstOffset: Offset
     /// Last offset that was written.
     public let lastOffset: Offset
-    /// Largest timestamp of what was written.
+    /// The largest timestamp of the appended records.
     public let maxTimestamp: Timestamp
-    /// With `message.timestamp.type=LogAppendTime` the time that all records got, else -1.
+    /// The timestamp given to all records under `message.timestamp.type=LogAppendTime`, otherwise -1.
     public let logAppendTime: Timestamp
-    /// First offset of the log at that moment.
+    /// The log start offset at the time of the append.
     public let logStartOffset: Offset
     /// Bytes written.
     public let bytes: Int
     /// Batches written.
     public let batches: Int
-    /// Whether a segment was closed on the way.
+    /// True if the append rolled a new segment.
     public let didRoll: Bool
 }
 
-/// What became of a batch that a leader was to append.
+/// The outcome of appending a batch on the leader.
 public enum AppendOutcome: Hashable, Sendable {
     case appended(AppendResult)
-    /// The producer sent it again: it lies where it was written the first time, and is answered
-    /// with that.
+    /// The batch is a producer's retry and was not written again. The response uses the original batch's offsets.
     case duplicate(of: ProducerBatch)
 }

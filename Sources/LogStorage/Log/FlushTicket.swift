@@ -1,16 +1,16 @@
 public import Model
 public import Ports
 
-/// What must be made durable for a log's end, or its recovery point, to move: handed to the
-/// directory's flusher, then back to `PartitionLog.flushCompleted`.
+/// The set of files to sync before a log's durable offset or recovery point can advance. The log's owner passes it to
+/// the directory's flusher and then to `PartitionLog.flushCompleted`.
 public struct FlushTicket: Sendable {
     public let partition: TopicPartition
     /// Files with bytes that may not be on the disk.
     public let files: [any File]
-    /// Small files, of which thousands of logs may have one at the same time, and directories in which files came or
-    /// went: to be synced after the files. Often empty. Many logs name the same parent: once for all is enough.
+    /// Paths to sync after `files`: modified directories, and small files that are not kept open because thousands of
+    /// logs may have one at the same time. Often empty. A parent directory that many tickets list needs only one sync.
     public let paths: [SyncPath]
-    /// Everything below is durable afterwards.
+    /// The offset below which the log is durable after the sync.
     public let endOffset: Offset
 
     let isCheckpoint: Bool
@@ -20,33 +20,33 @@ public struct FlushTicket: Sendable {
     let parentChanges: Int
     let epochsChanged: Int
 
-    /// Does all of it here and now. Blocks on the disk.
+    /// Syncs all files and paths on the calling thread. Blocks on disk I/O.
     public func sync(on fileSystem: any FileSystem) throws(FileError) {
         for file in files { try file.sync() }
         for path in paths { try fileSystem.sync(path) }
     }
 }
 
-/// What of a log is not durable yet, beside the active segment's bytes.
+/// The record of a log's unsynced changes, other than the bytes of the active segment.
 struct FlushState {
-    /// Counts up whenever the log is cut: earlier tickets are void.
+    /// Incremented by every truncation, which invalidates earlier tickets.
     var generation = 0
-    /// The log was cut since its last sync, or may have been by a process that was killed.
+    /// True if the log was truncated since its last sync, or may have been by a killed process.
     var isCutUnsynced = false
-    /// `partition.metadata` was written and not synced, or may have been by such a process.
+    /// True if `partition.metadata` was written but not synced, or may have been by a killed process.
     var isTopicIDUnsynced = false
-    /// Creations, renames and removals in the log's directory, and how many of them are durable.
+    /// Counts file creations, renames and removals in the log's directory. `directorySynced` counts the durable ones.
     var directoryChanges = 0
     var directorySynced = 0
-    /// The same for the log's directory itself within its parent.
+    /// Counts changes to the log directory's own entry in its parent. `parentSynced` counts the durable ones.
     var parentChanges = 0
     var parentSynced = 0
-    /// Changes of the epoch list, and how many of them are in the durable file.
+    /// Counts changes to the leader epoch cache. `epochsSaved` counts those in the synced checkpoint file.
     var epochsChanged = 0
     var epochsSaved = 0
-    /// Bytes of log since the last producer snapshot.
+    /// The number of bytes appended since the last producer snapshot.
     var bytesSinceSnapshot = 0
-    /// Files that wait for a sync, with the offset up to which their bytes belong to the log.
+    /// Files that need a sync, each with the log offset up to which it holds data.
     private(set) var waiting: [(end: Offset, file: any File)] = []
 
     mutating func note(_ files: [any File], upTo end: Offset) {
@@ -57,7 +57,7 @@ struct FlushState {
 
     func isWaiting(_ file: any File) -> Bool { waiting.contains { $0.file === file } }
 
-    /// The same, for files that only the recovery point waits for.
+    /// Files that must be synced before the recovery point advances, but not before the durable offset does.
     private(set) var waitingForCheckpoint: [any File] = []
 
     mutating func noteForCheckpoint(_ file: any File) {
@@ -66,7 +66,7 @@ struct FlushState {
         }
     }
 
-    /// Files that are durable now no longer wait.
+    /// Removes the files that the completed `ticket` has made durable.
     mutating func forget(_ ticket: FlushTicket) {
         waiting.removeAll { waits in
             waits.end <= ticket.endOffset && ticket.files.contains { $0 === waits.file }
@@ -75,7 +75,7 @@ struct FlushState {
         waitingForCheckpoint.removeAll { file in ticket.files.contains { $0 === file } }
     }
 
-    /// The log now ends at `end`: what waits can wait for no more.
+    /// Caps the end offsets of the unsynced files after a truncation to `end`.
     mutating func clip(to end: Offset) {
         waiting = waiting.map { (min($0.end, end), $0.file) }
     }

@@ -1,12 +1,12 @@
 public import Model
 
-/// Which epoch each part of a log was written in: the list (epoch, first offset), both ascending
-/// (KIP-101, KIP-279).
+/// The ascending list of a log's leader epochs and their start offsets (KIP-101, KIP-279; Kafka's
+/// `LeaderEpochFileCache`).
 ///
-/// Replicas compare these lists to find where their logs part. An epoch's end offset is the first
-/// offset of the next epoch, or the log end for the last.
+/// Replicas use it to find the offset at which their logs diverge. An epoch's end offset is the start offset of the
+/// next epoch, or the log end offset for the latest epoch.
 public struct LeaderEpochCache: Hashable, Sendable {
-    /// One epoch.
+    /// A leader epoch and its start offset.
     public struct Entry: Hashable, Sendable {
         public let epoch: LeaderEpoch
         public let startOffset: Offset
@@ -24,9 +24,8 @@ public struct LeaderEpochCache: Hashable, Sendable {
     /// The newest epoch, nil in a log that has had no leader yet.
     public var latest: Entry? { entries.last }
 
-    /// Notes that `epoch` begins at `offset`. Entries that contradict it, those of this epoch or
-    /// newer and those that begin at or after `offset`, are of a history that was truncated, and
-    /// go. True if anything changed.
+    /// Records that `epoch` starts at `offset`. Conflicting entries (with an equal or higher epoch or start offset)
+    /// belong to a truncated part of the log and are removed. Returns true if the cache changed.
     @discardableResult
     public mutating func assign(_ epoch: LeaderEpoch, at offset: Offset) -> Bool {
         guard epoch >= .zero else { return false }
@@ -38,10 +37,10 @@ public struct LeaderEpochCache: Hashable, Sendable {
         return true
     }
 
-    /// The largest epoch at or below `epoch` with its end offset; `logEndOffset` is the end of the
-    /// newest. (-1, -1) if the epoch is unknown: newer than all, or there are none. For an epoch
-    /// older than all, the answer is that epoch itself, ending where the first known one begins
-    /// (KIP-279).
+    /// Returns the largest epoch at or below `epoch`, and its end offset. The latest epoch ends at `logEndOffset`.
+    ///
+    /// Returns (-1, -1) if the cache is empty or `epoch` is newer than all entries. If `epoch` is older than all
+    /// entries, returns `epoch` itself with the start offset of the first entry (KIP-279).
     public func endOffset(of epoch: LeaderEpoch, logEndOffset: Offset) -> OffsetAndEpoch {
         let unknown = OffsetAndEpoch(offset: .none, epoch: .none)
         guard epoch >= .zero, let first = entries.first, let last = entries.last else {
@@ -62,7 +61,7 @@ public struct LeaderEpochCache: Hashable, Sendable {
         return next == 0 ? nil : entries[next - 1].epoch
     }
 
-    /// Forgets epochs that begin at or after `endOffset`. True if there were any.
+    /// Removes the epochs that start at or after `endOffset`. Returns true if there were any.
     @discardableResult
     public mutating func truncateEnd(at endOffset: Offset) -> Bool {
         let count = entries.count
@@ -70,8 +69,8 @@ public struct LeaderEpochCache: Hashable, Sendable {
         return entries.count != count
     }
 
-    /// Forgets what lies below `startOffset`; the epoch that spans it begins there. True if
-    /// anything changed.
+    /// Removes the epochs that end at or below `startOffset`, and moves the start of the epoch that contains
+    /// `startOffset` up to it. Returns true if the cache changed.
     @discardableResult
     public mutating func truncateStart(at startOffset: Offset) -> Bool {
         let next = entries.firstIndexAfter { $0.startOffset > startOffset }
@@ -81,6 +80,6 @@ public struct LeaderEpochCache: Hashable, Sendable {
         return true
     }
 
-    /// Forgets everything.
+    /// Removes all entries.
     public mutating func removeAll() { entries.removeAll() }
 }

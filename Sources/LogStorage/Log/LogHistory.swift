@@ -1,18 +1,20 @@
 public import Model
 
-/// What the checkpoints of a log directory say about one log when it is opened.
+/// The checkpointed state of one log, which is used to open it.
 public struct LogHistory: Hashable, Sendable {
-    /// Whether the directory carries the mark of an orderly stop: the log is taken as it is.
+    /// True if the directory has a clean shutdown marker, in which case log recovery is skipped.
     public var wasCleanShutdown: Bool
-    /// Below it nothing needs to be checked.
+    /// The offset below which recovery does not verify batches.
     public var recoveryPoint: Offset
-    /// First offset that is kept, if that is above the first segment.
+    /// The checkpointed log start offset. It applies if it is above the first segment's base offset.
     public var logStartOffset: Offset
-    /// Up to where the log was compacted: below it offsets may be missing between segments.
+    /// The offset up to which the log was compacted. Offset gaps between segments are expected below it.
     public var cleanedUpTo: Offset
-    /// Missing offsets between segments are no sign of lost records. The recovery points were lost to damage, and
-    /// nobody knows up to where the log was compacted below them; or the log was moved by hand, away from its rows; or
-    /// Kafka has written it, whose followers begin a segment at the first batch that compaction has left.
+    /// True if offset gaps between segments do not indicate data loss. This applies in three cases:
+    ///
+    /// - The recovery point checkpoint is corrupt, so the compacted range is unknown.
+    /// - The log was moved manually, away from its checkpoint entries.
+    /// - Kafka wrote the log. A Kafka follower starts a segment at the first batch that survived compaction.
     public var areGapsBelieved = false
 
     public init(
@@ -26,23 +28,23 @@ public struct LogHistory: Hashable, Sendable {
     }
 }
 
-/// What opening a log found and mended, for one line in the server's log.
+/// A summary of what was found and repaired while a log was opened, for the server log.
 public struct LogOpening: Hashable, Sendable {
-    /// Whether batches were checked.
+    /// True if log recovery ran.
     public var wasRecovered = false
-    /// Bytes that were cut off because they were no batch.
+    /// The number of bytes that were truncated because they were not valid batches.
     public var bytesCutOff = 0
-    /// Why the first of them was none.
+    /// A description of the first invalid data found.
     public var fault: String?
-    /// The first damaged batch that had been synced, and so was not taken for the end of the log.
+    /// The offset of the first corrupt batch that was kept, not truncated, because it had been synced.
     public var damageKept: Offset?
-    /// Segments that were removed because they came after a cut, or did not follow.
+    /// The number of segments that were removed because they followed a truncation point or an offset gap.
     public var segmentsRemoved = 0
-    /// Offsets are missing between segments that were checked, and that was believed.
+    /// True if recovery found and accepted offset gaps between segments.
     public var hasGaps = false
-    /// The log ends below its recovery point: what was synced is gone, which no power cut takes.
+    /// True if the log ends below its recovery point. Synced data was lost, which a power failure cannot explain.
     public var hasLostSynced = false
-    /// Files that were damaged or left over and were removed or rebuilt.
+    /// Corrupt or leftover files that were removed or rebuilt.
     public var filesMended: [String] = []
 
     public init() {}

@@ -2,10 +2,10 @@ public import Model
 public import Records
 
 extension LogSlice {
-    /// The batches of the slice one by one, by their headers.
+    /// An iterator over the batch headers of the slice.
     public var batches: SliceWalk { SliceWalk(self) }
 
-    /// The bytes `range` of the slice, which are whole batches from `offset` up to `end`.
+    /// Returns the sub-slice at byte `range`, which must contain the complete batches from `offset` up to `end`.
     public func part(_ range: Range<Int>, from offset: Offset, upTo end: Offset) -> LogSlice {
         precondition(range.lowerBound >= 0 && range.upperBound <= count, "a part of the slice")
         return LogSlice(
@@ -16,7 +16,7 @@ extension LogSlice {
     }
 }
 
-/// Walks the batches of a slice. Reads some of the file now and then, and may block on the disk.
+/// An iterator over the batches of a slice. It reads from the file as needed and may block on disk I/O.
 public struct SliceWalk {
     private var scanner: BatchScanner?
     private let start: Int
@@ -30,7 +30,7 @@ public struct SliceWalk {
         }
     }
 
-    /// The next batch, with its place among the bytes of the slice; nil at the end.
+    /// Returns the next batch header and its byte range within the slice, or nil at the end.
     public mutating func next() throws(LogError) -> (header: RecordBatchHeader, bytes: Range<Int>)?
     {
         guard let header = try scanner?.header(), let position = scanner?.position else {

@@ -2,7 +2,8 @@ public import Bytes
 public import Model
 public import Ports
 
-/// Where an offset lies in a log: enough to count the bytes between two of them in one segment.
+/// An offset with its segment and byte position (Kafka's `LogOffsetMetadata`). Two positions in the same segment give
+/// the number of bytes between them.
 public struct LogPosition: Hashable, Sendable {
     public let offset: Offset
     public let segmentBaseOffset: Offset
@@ -10,35 +11,35 @@ public struct LogPosition: Hashable, Sendable {
     public let position: Int
 }
 
-/// Whole batches of one segment as a range of its file: what a fetch answers.
+/// A byte range of a segment file that contains complete batches. It is the record data of a fetch response.
 ///
-/// It holds the file open, so it may be sent after the segment was deleted. After a truncation its
-/// bytes may be gone or others; whoever sends it finds the file short.
+/// The slice keeps the file open, so it can be sent after the segment is deleted. After a truncation its bytes may be
+/// missing or overwritten, and the sender gets a short read.
 public struct LogSlice: Sendable {
-    /// Where the first batch begins. Its base offset may be below what was asked for: readers skip.
+    /// The position of the first batch. Its base offset may be below the fetch offset; consumers skip those records.
     public let start: LogPosition
     /// All records in it lie below this offset.
     public let end: Offset
-    /// Bytes of whole batches; 0 when there is nothing to read.
+    /// The size of the slice in bytes, or 0 if there is nothing to read.
     public let count: Int
     /// The file, nil in an empty slice.
     public let file: (any File)?
 
     public var isEmpty: Bool { count == 0 }
 
-    /// The slice as a piece of an answer, nil if it is empty. What of it comes from the disk is looked at by `check`.
+    /// Returns the slice as part of a response, or nil if it is empty. `check` verifies data that is read from disk.
     public func piece(_ check: PieceCheck?) -> OutgoingPiece? {
         guard let file, count > 0 else { return nil }
         return .file(file, offset: Int64(start.position), count: count, check: check)
     }
 
-    /// The bytes, read from the file. May block on the disk.
+    /// Reads the slice into memory. May block on disk I/O.
     public func load() throws(LogError) -> SharedBytes {
         guard let file, count > 0 else { return .empty }
         return try file.readExactly(at: Int64(start.position), count: count)
     }
 
-    /// The first `count` bytes were loaded, and their checksums fit.
+    /// Records that the first `count` bytes were loaded and their CRCs verified.
     public func noteChecked(_ count: Int) {
         let begin = Int64(start.position)
         file?.noteChecked(begin..<begin + Int64(count))

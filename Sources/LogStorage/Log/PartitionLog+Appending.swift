@@ -5,11 +5,10 @@ public import ProducerState
 public import Records
 
 extension PartitionLog {
-    /// Appends the batch of a producer, a coordinator or the quorum's leader: gives it the next
-    /// offsets and `epoch`, in place, and writes it, unless its producer has written it before.
+    /// Appends a batch as leader, for a producer, a coordinator or the metadata quorum. Sets the batch's base offset
+    /// and leader `epoch` in place and writes it, unless it is a duplicate.
     ///
-    /// The caller has validated it and owns its bytes. If this throws, nothing of the log has
-    /// changed.
+    /// The caller must have validated the batch and must own its bytes. If this method throws, the log is unchanged.
     ///
     /// - Parameter mustStartAtZero: see `ProducerTable.check`.
     public func append(
@@ -44,12 +43,11 @@ extension PartitionLog {
         }
     }
 
-    /// Appends what another replica's log holds, offsets and epochs as they are: a follower's
-    /// fetch, or batches that were prepared with their offsets.
+    /// Appends batches without changing their offsets and leader epochs: data that a follower fetched, or batches that
+    /// were built with their offsets.
     ///
-    /// A tail that is cut off is left out; checksums are verified. Offsets may have gaps
-    /// (compaction) and must not go back. Nil if there is no whole batch. Batches before a damaged
-    /// one are not written either.
+    /// CRCs are verified, and a partial batch at the end is ignored. Offsets must ascend, but may have gaps from
+    /// compaction. If any batch is corrupt, none is written. Returns nil if `bytes` contains no complete batch.
     public func append(
         replicated bytes: SharedBytes, now: Timestamp
     ) throws(LogError) -> AppendResult? {
@@ -57,7 +55,7 @@ extension PartitionLog {
         let headers = try checkedHeaders(bytes)
         guard let first = headers.first else { return nil }
         let whole = headers.reduce(0) { $0 + $1.sizeInBytes }
-        // Of a batch that holds the start of the log nothing may be written: then it begins at the batch.
+        // If writing the batch that contains the log start offset fails, the log starts at that batch's base offset.
         defer { logStartOffset = min(logStartOffset, logEndOffset) }
         if first.baseOffset < logEndOffset { try moveStart(to: first) }
         return try write(bytes[0..<whole], headers, now: now)
@@ -101,8 +99,8 @@ extension PartitionLog {
         }
     }
 
-    /// An empty log that begins inside a batch (the leader deleted records up to there) takes that
-    /// batch whole.
+    /// Moves an empty log back to the base offset of `first`, so that the whole batch can be appended. This is needed
+    /// when DeleteRecords has moved the leader's log start offset into the middle of a batch.
     private func moveStart(to first: RecordBatchHeader) throws(LogError) {
         let isEmpty = segments.count == 1 && active.size == 0
         guard isEmpty, first.lastOffset >= logStartOffset else {
@@ -115,7 +113,7 @@ extension PartitionLog {
 
     // MARK: Writing
 
-    /// Writes `bytes`, which are the batches `headers`, in as few writes as segments allow.
+    /// Writes the batches in `bytes`, described by `headers`, with one write per segment.
     private func write(
         _ bytes: SharedBytes, _ headers: [RecordBatchHeader], now: Timestamp
     ) throws(LogError) -> AppendResult {
@@ -166,8 +164,7 @@ extension PartitionLog {
         active.writeIndexes()
     }
 
-    /// A leadership begins at the log end: its epoch is known from now on, before it has written
-    /// anything (KIP-101).
+    /// Records that a new leader epoch starts at the log end offset, before any batch is written in it (KIP-101).
     public func beginEpoch(_ epoch: LeaderEpoch) throws(LogError) {
         try checkOpen()
         if epochs.assign(epoch, at: logEndOffset) { flushing.epochsChanged += 1 }

@@ -2,15 +2,14 @@ public import Model
 internal import Ports
 internal import ProducerState
 
-/// Compaction, as the log sees it: how much it is in need, what another thread is given to do, and taking over
-/// what that has done.
+/// The log's side of compaction: measuring the dirty section, creating the background job, and swapping in its output.
 ///
-/// Only sealed segments below the last stable offset and below the recovery point that is in the checkpoint file
-/// are compacted: so a restart never has to check one, where missing offsets would look like damage.
+/// Only sealed segments below both the last stable offset and the checkpointed recovery point are compacted. Recovery
+/// therefore never verifies a compacted segment, whose offset gaps would look like corruption.
 extension PartitionLog {
     public var isCleaning: Bool { cleaning != nil }
 
-    /// How much the log is in need of compaction; nil if nothing can be compacted now.
+    /// Measures the dirty section of the log. Returns nil if nothing can be compacted now.
     ///
     /// May read the header of a segment's first batch.
     public func dirtiness(
@@ -57,7 +56,7 @@ extension PartitionLog {
         return .milliseconds(age) - lag
     }
 
-    /// Begins a compaction. While it is under way no segment is deleted.
+    /// Starts a compaction. No segment is deleted while it runs.
     public func beginCleaning(
         _ need: Dirtiness, _ rules: CleaningRules, _ means: CleaningMeans, now: Timestamp
     ) throws(LogError) -> CleaningJob {
@@ -73,7 +72,7 @@ extension PartitionLog {
         }
         let plan = CleaningPlan(
             directory: directory, sources: sources, firstDirty: need.firstDirty,
-            // Later segments tell of some, too: a transaction's marker may lie behind the last source.
+            // This also searches later segments, because an abort marker may follow the last source segment.
             aborted: try abortedTransactions(from: segments[0].baseOffset, to: need.end),
             producers: lastProduced,
             epochs: epochs,
@@ -94,12 +93,12 @@ extension PartitionLog {
         return last
     }
 
-    /// Puts a compacted group in the place of what it was made from. Gives back what is to be removed; nil if the
-    /// job is no longer the log's.
+    /// Replaces the source segments with the compacted segment. Returns the old files for removal, or nil if `job` is
+    /// closed or no longer the log's current job.
     ///
-    /// Renames the files of at most `CleaningWork.groupMax` segments, here: until it has happened the names mean
-    /// the old files, and from then on the new ones. After an error only a restart can finish it: the directory
-    /// is not to be used until then.
+    /// The files of up to `CleaningWork.groupMax` segments are renamed synchronously, so that the file names always
+    /// match the in-memory segments. After an error only a restart can complete the swap, and the log directory must
+    /// not be used until then.
     public func adopt(
         _ group: CleanedGroup, of job: CleaningJob, now: Timestamp
     ) throws(LogError) -> SegmentRemoval? {
@@ -118,7 +117,7 @@ extension PartitionLog {
             try onDisk { () throws(FileError) in try removal.rename(on: fileSystem) }
             try group.putInPlace(on: fileSystem)
         } catch {
-            // Not even a full disk is waited for: the names are half the old ones, half the new.
+            // Report even a full disk as a permanent failure, because the files are only partly renamed.
             let cause = FileError(
                 .failed, operation: "compact", path: directory, reason: error.description)
             throw .file(cause)
@@ -129,29 +128,29 @@ extension PartitionLog {
         return removal
     }
 
-    /// The job is done: everything below its end is compacted.
+    /// Ends a completed job and advances `cleanedUpTo`, unless the job was closed.
     public func cleaningEnded(_ job: CleaningJob, _ outcome: CleaningOutcome) {
         guard cleaning === job else { return }
         cleaning = nil
         if !job.isClosed { cleanedUpTo = max(cleanedUpTo, outcome.cleanedUpTo) }
     }
 
-    /// The job failed, is given up or was closed: the log stays as it is, and may have another. Then the job is to be
-    /// discarded, before that one does anything.
+    /// Ends a job that failed, was abandoned or was closed, so that another job can start. The caller must discard the
+    /// job's files before the next job runs.
     public func cleaningFailed(_ job: CleaningJob) throws(LogError) {
         if cleaning === job { cleaning = nil }
         try job.close()
     }
 
-    /// The log is cut or closed: nothing that was compacted before may come in its place. The job is the log's until
-    /// whoever does it has heard of that (`cleaningFailed`).
+    /// Closes the current job because the log is being truncated or closed, so that its stale output is never swapped
+    /// in. The job stays registered until its runner calls `cleaningFailed`.
     func endCleaning() throws(LogError) { try cleaning?.close() }
 
-    /// The log is about to be copied, and must not lose records meanwhile. A repair goes on.
+    /// Closes a running compaction because the log is about to be copied and must not lose records. A repair continues.
     public func endCompaction() throws(LogError) {
         if let cleaning, cleaning.isCompaction { try cleaning.close() }
     }
 
-    /// The next compaction looks at everything again.
+    /// Resets `cleanedUpTo`, so that the next compaction treats the whole log as dirty.
     public func forgetCompactions() { cleanedUpTo = .zero }
 }

@@ -1,15 +1,15 @@
 internal import Model
 internal import Ports
 
-/// A compacted log that has come from another directory.
+/// The marker file for a compacted log that was copied from another log directory.
 ///
-/// Until the checkpoint files of the new one have its rows, a recovery checks all of it, and would take the first
-/// offset that compaction has left out for the end of the log. So long a mark tells up to where the copy was on the
-/// disk, whole.
+/// Until the new directory's checkpoints include the log, recovery verifies all of it and would truncate it at the
+/// first offset gap left by compaction. During that time the marker records the offset up to which the copy is complete
+/// and durable.
 extension PartitionLog {
     private static let copyMarkPrefix = ".martlet_copied."
 
-    /// The log is the copy of another, and durable up to its end. Blocks on the disk.
+    /// Writes the copy marker with the log end offset. The whole log must be durable. Blocks on disk I/O.
     public func markCopy() throws(LogError) {
         guard isOnDisk else { return }
         precondition(durableOffset == logEndOffset, "a copy is marked when it is durable")
@@ -19,7 +19,7 @@ extension PartitionLog {
         copiedUpTo = logEndOffset
     }
 
-    /// Takes the mark away, if there is one: the checkpoint file has the recovery point, or the copy begins anew.
+    /// Removes the copy marker, if any. Call this once the recovery point is checkpointed, or when the copy restarts.
     public func unmarkCopy() throws(LogError) {
         guard let end = copiedUpTo, isOnDisk else { return }
         try removeIfPresent(PathName.join(directory, Self.copyMarkPrefix + "\(end.rawValue)"))
@@ -27,7 +27,7 @@ extension PartitionLog {
         flushing.directoryChanges += 1
     }
 
-    /// What the mark among the names of a log's files says; nil if there is none.
+    /// Returns the offset of the copy marker among the file `names`, or nil if there is no marker.
     static func copiedEnd(in names: [String]) -> Offset? {
         names.lazy.filter { $0.hasPrefix(copyMarkPrefix) }
             .compactMap { Int64($0.dropFirst(copyMarkPrefix.count)) }.max().map { Offset($0) }

@@ -2,11 +2,11 @@ public import Model
 internal import Ports
 internal import ProducerState
 
-/// Damage in sealed segments, as the log sees it: which are to be looked at, and writing one anew.
+/// The log's side of corruption handling: selecting segments to verify and starting repairs.
 extension PartitionLog {
-    /// The first segment that begins at or above `offset` and lies below `bound` and below everything that is known to
-    /// be on the disk, to be read again; nil if there is none. The open segment is one if nobody has written to it
-    /// lately.
+    /// Returns a scan of the first non-empty segment that starts at or above `offset`. Returns nil unless that segment
+    /// lies entirely below `bound`, the checkpointed recovery point and the durable offset. The active segment
+    /// therefore qualifies only if it has had no recent appends.
     public func scan(from offset: Offset, below bound: Offset) -> SegmentScan? {
         let limit = min(bound, recoveryPointKept, durableOffset)
         guard let segment = segments.first(where: { $0.baseOffset >= offset && $0.size > 0 }),
@@ -15,20 +15,20 @@ extension PartitionLog {
         return SegmentScan(segment, isSealed: segment !== active, epochs: epochs)
     }
 
-    /// The same for the segment that holds `offset`.
+    /// Like `scan(from:below:)`, but starts with the segment that contains `offset`.
     public func scan(at offset: Offset, below bound: Offset) -> SegmentScan? {
         let place = max(offset, logStartOffset)
         return scan(from: segments[segmentIndex(for: place)].baseOffset, below: bound)
     }
 
-    /// Closes the open segment if it holds `offset`: however much is written, a checkpoint then passes its end, and
-    /// it can be read again.
+    /// Rolls the active segment if it contains `offset`. The next checkpoint then covers the whole segment, so that it
+    /// can be scanned even while appends continue.
     public func close(segmentAt offset: Offset, now: Timestamp) throws(LogError) {
         try checkOpen()
         if offset >= active.baseOffset { try roll(now: now) }
     }
 
-    /// Whether the segment that was read is still the log's.
+    /// Returns true if the scanned segment is still part of the log and unchanged.
     public func holds(_ scan: SegmentScan) -> Bool { segment(of: scan) != nil }
 
     private func segment(of scan: SegmentScan) -> Segment? {
@@ -38,10 +38,10 @@ extension PartitionLog {
         }
     }
 
-    /// Begins to write a damaged segment anew; nil if it is the log's no more, or another job is under way. While
-    /// it is, no segment is deleted or compacted. The open segment is closed for it.
+    /// Starts to repair a corrupt segment, rolling it first if it is the active segment. No segment is deleted or
+    /// compacted during the repair. Returns nil if the segment is no longer part of the log or another job is running.
     ///
-    /// - Parameter isCompacted: some replica may have dropped records of the segment: see `RepairWork`.
+    /// - Parameter isCompacted: true if any replica may have compacted the segment. See `RepairWork`.
     public func beginRepair(
         _ scan: SegmentScan, isCompacted: Bool = false, now: Timestamp
     ) throws(LogError) -> CleaningJob? {
@@ -63,7 +63,7 @@ extension PartitionLog {
 }
 
 extension Segment {
-    /// What the transaction index says; nothing if that is damaged.
+    /// Returns the entries of the transaction index, or none if the index is corrupt.
     fileprivate func claimedTransactions() throws(LogError) -> [AbortedTransaction] {
         do throws(LogError) {
             return try transactionIndex.transactions()

@@ -2,11 +2,11 @@ public import Model
 internal import Ports
 internal import ProducerState
 
-/// Cutting the log at its start. The log forgets a segment at once; its files are renamed and removed
-/// elsewhere, by a `SegmentRemoval`. Readers that hold a file finish.
+/// Deletion of segments at the start of the log. The log drops a segment immediately, and a `SegmentRemoval` renames
+/// and removes its files on another thread. Reads that already hold a file can complete.
 extension PartitionLog {
-    /// Moves the start up to `offset` (DeleteRecords, a leader's higher start). Segments wholly
-    /// below it are removed by `deleteSegmentsBelowStart`. Answers whether it moved.
+    /// Advances the log start offset, for DeleteRecords or to follow the leader. Returns true if it moved.
+    /// `deleteSegmentsBelowStart` removes the segments that lie entirely below it.
     @discardableResult
     public func advanceLogStart(to offset: Offset) throws(LogError) -> Bool {
         try checkOpen()
@@ -20,19 +20,18 @@ extension PartitionLog {
         return true
     }
 
-    /// Removes the segments all of whose offsets are below the start of the log; never the active
-    /// one. Nil if there are none.
+    /// Deletes the segments that lie entirely below the log start offset, except the active segment. Returns nil if
+    /// there are none.
     public func deleteSegmentsBelowStart() throws(LogError) -> SegmentRemoval? {
         try checkOpen()
-        // A compaction reads them; they go when it has ended.
+        // A running compaction reads these segments, so their deletion is deferred until it ends.
         guard cleaning == nil else { return nil }
         return try delete(
             first: segments.dropFirst().prefix { $0.baseOffset <= logStartOffset }.count)
     }
 
-    /// Removes what `retention.ms` and `retention.bytes` no longer keep, from the oldest segment on
-    /// and only below `highWatermark`. An active segment that is too old is closed first. Nil if
-    /// nothing goes.
+    /// Deletes the oldest segments that exceed `retention.ms` or `retention.bytes` and lie below `highWatermark`. An
+    /// expired active segment is rolled first. Returns nil if no segment is deleted.
     public func deleteOldSegments(
         highWatermark: Offset, now: Timestamp
     ) throws(LogError) -> SegmentRemoval? {
@@ -44,7 +43,7 @@ extension PartitionLog {
             guard segment.size > 0 || segment !== active, segment.nextOffset <= highWatermark else {
                 break
             }
-            // What compaction has emptied says nothing of its age: it goes with the next that does.
+            // A segment emptied by compaction has no timestamp. It is deleted with the next expired segment.
             guard segment.size > 0 else { continue }
             guard try isPastRetention(segment, now) || excess - Int64(segment.size) >= 0 else {
                 break
@@ -56,7 +55,7 @@ extension PartitionLog {
             do throws(LogError) {
                 try roll(now: now)
             } catch {
-                // A full disk has no room for another segment: the newest stays until there is.
+                // On a full disk the roll fails, so the active segment is kept until there is space.
                 guard error.isNoSpace, count > 1 else { throw error }
                 count -= 1
             }
@@ -66,7 +65,7 @@ extension PartitionLog {
         return try delete(first: count)
     }
 
-    /// Whether no record of the segment is younger than `retention.ms`.
+    /// Returns true if all records in the segment are older than `retention.ms`.
     private func isPastRetention(
         _ segment: Segment, _ now: Timestamp
     ) throws(LogError) -> Bool {
@@ -79,7 +78,7 @@ extension PartitionLog {
         precondition(count < segments.count, "the active segment stays")
         let heirs = try prepareRemoval(before: segments[count])
         var paths: [String] = []
-        // From the oldest on, so that a crash on the way leaves no gap.
+        // Delete the oldest segment first, so that a crash midway leaves no offset gap.
         for segment in segments.prefix(count) {
             paths += segment.fileKinds.reversed().map { segment.path($0) }
             segment.release()
@@ -93,7 +92,7 @@ extension PartitionLog {
         return removal
     }
 
-    /// Renames whatever waits for that: files of the same names are about to be made.
+    /// Completes all pending renames of deleted segments. Call this before creating files with the same names.
     func settleRemovals() throws(LogError) {
         for removal in removals {
             try onDisk { () throws(FileError) in try removal.rename(on: fileSystem) }
@@ -103,7 +102,7 @@ extension PartitionLog {
 }
 
 extension Segment {
-    /// The time of the newest record; where none has one, that of the file stands for it.
+    /// Returns the largest record timestamp, or the file's modification time if no record has a timestamp.
     func newestTime() throws(LogError) -> Timestamp {
         guard maxTimestamp < Timestamp(0) else { return maxTimestamp }
         let (path, fileSystem) = (path(.log), fileSystem)

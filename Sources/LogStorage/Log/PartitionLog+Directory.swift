@@ -1,9 +1,9 @@
 public import Model
 public import Ports
 
-/// The log as files in a directory: coming to be, and going.
+/// Creation, renaming and deletion of the log's directory.
 extension PartitionLog {
-    /// Makes the directory and `partition.metadata`, if they are missing: before the first append.
+    /// Creates the directory and `partition.metadata` if they are missing. Runs before the first append.
     func materialize() throws(LogError) {
         switch state {
         case .closed: throw .closed
@@ -26,7 +26,7 @@ extension PartitionLog {
         state = .present(hasMetadata: true)
     }
 
-    /// Makes directory and files although nothing was appended: they tell a restart where the log begins.
+    /// Creates the directory and an empty active segment, whose name preserves the log's offset across a restart.
     public func makeFiles() throws(LogError) { try make(active) }
 
     func make(_ segment: Segment) throws(LogError) {
@@ -36,19 +36,20 @@ extension PartitionLog {
         flushing.directoryChanges += 1
     }
 
-    /// Whether a power loss leaves the log's directory where it is.
+    /// True if the log directory's entry in its parent has been synced and survives a power failure.
     var isDirectoryDurable: Bool { flushing.parentSynced == flushing.parentChanges }
 
-    /// Renames the log's directory so that no start takes it for a log, and closes it. Gives back
-    /// the path, to be removed with `FileSystem.removeTree` after `file.delete.delay.ms`; nil if
-    /// there is nothing on the disk. The new name is durable once the parent directory is synced.
+    /// Renames the log's directory with the `-delete` suffix, so that startup ignores it, and closes the log. The
+    /// rename is durable once the parent directory is synced.
     ///
-    /// - Parameter uniqueID: makes the name one that no earlier deletion of this partition used.
+    /// - Parameter uniqueID: distinguishes the name from those of earlier deletions of this partition.
+    /// - Returns: the new path, to be removed with `FileSystem.removeTree` after `file.delete.delay.ms`, or nil if the
+    ///   log is not on disk.
     public func renameForDeletion(_ uniqueID: UUID) throws(LogError) -> String? {
         try leave(LogDirectoryName.deleted(partition, uniqueID))
     }
 
-    /// The same for a log that nobody is known to have deleted: its name says so, and its files stay.
+    /// Like `renameForDeletion`, but with the `-stray` suffix, for a log not known to be deleted. Its files are kept.
     public func renameAsStray(_ uniqueID: UUID) throws(LogError) -> String? {
         try leave(LogDirectoryName.stray(partition, uniqueID))
     }
@@ -60,7 +61,7 @@ extension PartitionLog {
         return try Self.rename(directory, to: name, on: fileSystem)
     }
 
-    /// Gives a log that cannot be opened another name in its directory.
+    /// Renames the directory of a log that cannot be opened, within the same parent. Returns the new path.
     public static func rename(
         _ directory: String, to name: String, on fileSystem: any FileSystem
     ) throws(LogError) -> String {
@@ -69,8 +70,8 @@ extension PartitionLog {
         return target
     }
 
-    /// Renames the directory so that another log may take its place, and makes that durable. Then nothing
-    /// is done with this one before `letGo`, or `comeBack` if the other does not come.
+    /// Durably renames the directory with the `-delete` suffix so that another log can replace it. The next call must
+    /// be `letGo` if the replacement succeeds, or `comeBack` if it fails.
     public func makeWay(_ uniqueID: UUID) throws(LogError) -> String? {
         guard isOnDisk else { return nil }
         try endWork()
@@ -90,7 +91,7 @@ extension PartitionLog {
         removals.removeAll()
     }
 
-    /// Gives the directory its name back, which is `path` now.
+    /// Reverts `makeWay` by durably renaming the directory from `path` to its original name.
     public func comeBack(from path: String) throws(LogError) {
         let directory = directory
         try onDisk { () throws(FileError) in try fileSystem.rename(path, to: directory) }
@@ -99,7 +100,7 @@ extension PartitionLog {
         }
     }
 
-    /// Closes a log that made way for another.
+    /// Closes the log without syncing it, after its directory was renamed.
     public func letGo() {
         for segment in segments { segment.release() }
         state = .closed

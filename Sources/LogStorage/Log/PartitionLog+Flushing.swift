@@ -1,32 +1,32 @@
 internal import Model
 internal import Ports
 
-/// Group commit: what to sync, and what it was good for.
+/// Group commit and checkpoints: selecting the files to sync and applying the result.
 ///
-/// A commit makes batches durable: the log files, and directories in which files were made. A
-/// checkpoint also writes and syncs what a recovery would otherwise rebuild (epochs, producers), so
-/// that the recovery point may pass; it is taken once a minute, a commit for every turn with
-/// appends.
+/// A commit makes batches durable by syncing the segment files and any directories with new files. It runs for every
+/// event loop iteration that has appends. A checkpoint runs once a minute. It also writes and syncs the state that
+/// recovery would otherwise rebuild (leader epochs and producer state), so that the recovery point can advance.
 extension PartitionLog {
-    /// Whether a power cut could bring back records that were cut off the end. The next commit ends that.
+    /// True if a power failure could restore truncated records. The next commit makes the truncation durable.
     public var isCutUnsynced: Bool { flushing.isCutUnsynced && isOnDisk }
 
-    /// What to sync so that everything appended until now is durable. Nil if it is.
+    /// Returns the files to sync to make all appends so far durable, or nil if they already are.
     public func prepareFlush() -> FlushTicket? {
         guard isOnDisk, hasUnsynced else { return nil }
         return ticket(isCheckpoint: false, files: unsyncedFiles(beside: []))
     }
 
-    /// What to sync so that a restart need not look at anything appended until now. Writes index
-    /// entries, the epoch file and, after much log without one, a producer snapshot. Nil if the
-    /// recovery point is at the log end already: then the log lets go of its files.
+    /// Returns the files to sync to advance the recovery point to the log end offset. First writes index entries, the
+    /// leader epoch checkpoint and, every `LogLimit.snapshotInterval` bytes, a producer snapshot.
+    ///
+    /// If nothing has changed since the last checkpoint, releases the log's file descriptors and returns nil.
     public func prepareCheckpoint() throws(LogError) -> FlushTicket? {
         guard isOnDisk else {
             recoveryPoint = logEndOffset
             return nil
         }
         guard hasUnsaved else {
-            // Nobody has written since the last checkpoint: descriptors are for logs in use.
+            // The log has been idle since the last checkpoint, so it does not need its file descriptors.
             releaseFiles()
             return nil
         }
@@ -43,8 +43,8 @@ extension PartitionLog {
             paths: areEpochsSaved ? [] : [try writeEpochs(isDurable: false)])
     }
 
-    /// The ticket's files and directories are durable. Answers whether the durable offset moved. A
-    /// ticket from before a truncation is worth nothing.
+    /// Records that the ticket's files and directories were synced. Returns true if the durable offset advanced. A
+    /// ticket issued before a truncation is ignored.
     @discardableResult
     public func flushCompleted(_ ticket: FlushTicket) -> Bool {
         guard ticket.generation == flushing.generation else { return false }
@@ -62,8 +62,9 @@ extension PartitionLog {
         return true
     }
 
-    /// What must be on the disk before the segments in front of `next` go, for they told it too: where the log begins
-    /// and ends, and who has written to it. Where nothing of the log is left, also its epochs.
+    /// Returns the files to sync before the segments preceding `next` are deleted. Afterwards those files are the only
+    /// source for the log's start and end offsets and its producer state. If no records remain, the leader epoch
+    /// checkpoint is included.
     func prepareRemoval(before next: Segment) throws(LogError) -> FlushTicket {
         let files = flushing.waitingForCheckpoint
         var paths: [SyncPath] = []
@@ -74,20 +75,21 @@ extension PartitionLog {
         return ticket(isCheckpoint: false, files: files, paths: paths)
     }
 
-    /// Writes and syncs everything here and now. Blocks on the disk.
+    /// Takes a checkpoint synchronously. Blocks on disk I/O.
     public func flush() throws(LogError) {
         try checkOpen()
         try complete(try prepareCheckpoint())
     }
 
-    /// Blocks on the disk.
+    /// Syncs the ticket's files and applies the result. Blocks on disk I/O.
     func complete(_ ticket: FlushTicket?) throws(LogError) {
         guard let ticket else { return }
         try syncing { () throws(FileError) in try ticket.sync(on: fileSystem) }
         flushCompleted(ticket)
     }
 
-    /// What a start has found unsynced waits for the next commit; or is synced here and now, if descriptors are scarce.
+    /// Adds unsynced files found at startup to the next commit, or syncs them immediately if file descriptors are
+    /// scarce.
     func keepForCommit(_ files: [any File], of sealed: Segment) throws(LogError) {
         guard fileSystem.descriptorSupply > .ample else {
             return flushing.note(files, upTo: sealed.nextOffset)
@@ -96,15 +98,14 @@ extension PartitionLog {
         sealed.release()
     }
 
-    /// Makes the log durable, writes all that lets it be opened without a check, and lets go of its
-    /// files. Blocks on the disk.
+    /// Syncs the log, writes the files that allow it to be reopened without recovery, and closes it. Blocks on disk
+    /// I/O.
     ///
-    /// After a failure the log is closed too, and the directory must not be marked as cleanly shut
-    /// down.
+    /// The log is closed even if this method throws. The caller must then not write the clean shutdown marker.
     public func close() throws(LogError) { try complete(try beginClosing()) }
 
-    /// The same but for the sync, so that many logs can have theirs together: the log is closed, and what the ticket
-    /// names is still to be synced. Nil if all is durable.
+    /// Like `close`, but leaves the sync to the caller, so that many logs can be synced together. Returns the files to
+    /// sync, or nil if everything is durable.
     public func beginClosing() throws(LogError) -> FlushTicket? {
         guard isOnDisk else {
             state = .closed
@@ -122,7 +123,7 @@ extension PartitionLog {
         return try prepareCheckpoint()
     }
 
-    /// Lets go of all descriptors but those that wait for a sync; whoever reads or writes next opens the files again.
+    /// Releases all file descriptors except those of unsynced files. The next read or append reopens the files.
     public func releaseFiles() {
         for segment in segments.dropLast() { segment.release() }
         if hasUnsynced { active.releaseIndexes() } else { active.release() }
@@ -169,7 +170,7 @@ extension PartitionLog {
             parentChanges: flushing.parentChanges, epochsChanged: flushing.epochsChanged)
     }
 
-    /// Replaces the epoch file. Unless durable at once, the file joins a flush.
+    /// Replaces the leader epoch checkpoint. Unless `isDurable` is set, the caller must sync the returned path.
     func writeEpochs(isDurable: Bool) throws(LogError) -> SyncPath {
         let file = LeaderEpochFile(in: directory, on: fileSystem)
         try onDisk { () throws(FileError) in try file.write(epochs.entries, isDurable: isDurable) }

@@ -4,18 +4,17 @@ public import Ports
 internal import ProducerState
 internal import Records
 
-/// Opening a log: sweep what an interrupted change left, open or check the segments, then learn the
-/// epochs and the producers.
+/// Log loading (Kafka's `LogLoader`): cleans up after interrupted operations, opens or recovers the segments, and then
+/// rebuilds the leader epochs and the producer state.
 extension PartitionLog {
-    /// Opens the log in `directory`, or prepares one that does not exist yet and is made by its
-    /// first append.
+    /// Opens the log in `directory`. If the directory does not exist, the first append creates it.
     ///
-    /// Blocks on the disk; after an unclean stop it reads everything above the recovery point.
+    /// Blocks on disk I/O. After an unclean shutdown, this method reads all batches above the recovery point.
     /// - Parameters:
-    ///   - topicID: what `partition.metadata` must say; nil takes what it says.
-    ///   - progress: hears how many segments are still to be opened or checked.
-    /// - Throws: `topicIDMismatch`, `oldFormat`, or `.file`. Damage in the files is mended, not thrown:
-    ///   see `opening`.
+    ///   - topicID: the topic id that `partition.metadata` must contain, or nil to accept the stored id.
+    ///   - progress: called with the number of segments that remain to be opened or recovered.
+    /// - Throws: `topicIDMismatch`, `oldFormat`, `hole` or `.file`. Other corruption is repaired and reported in
+    ///   `opening`.
     public static func open(
         _ partition: TopicPartition, topicID: TopicID?, in directory: String,
         configuration: LogConfiguration = LogConfiguration(), history: LogHistory = LogHistory(),
@@ -39,18 +38,18 @@ extension PartitionLog {
         try log.checkTopicID()
         try log.refuseOldFormat(names)
         try log.load(names, history, now)
-        // A directory says whose it is from now on: the next topic of that name would take it for its own too.
+        // Write the topic id now. Otherwise a recreated topic with the same name would adopt this directory.
         if topicID != nil { try log.materialize() }
-        // The next start may not believe in the gaps, but it looks at nothing below the recovery point.
+        // The next startup may not accept the offset gaps, so advance the recovery point past them.
         if log.opening.hasGaps { try log.flush() }
-        // Thousands are opened at a start, and after a kill each keeps a descriptor until it is synced.
+        // Startup opens thousands of logs, and after a crash each holds a file descriptor until it is synced.
         if fileSystem.descriptorSupply > .ample { try log.complete(log.prepareFlush()) }
         log.releaseFiles()
         return log
     }
 
-    /// Old records lie at the beginning of a log, if anywhere. They are looked for before anything is mended, for they
-    /// would count as damage.
+    /// Throws `oldFormat` if the log starts with message format v0 or v1. Such messages can only be at the start of a
+    /// log. This check runs before recovery, which would treat them as corruption.
     private func refuseOldFormat(_ names: [String]) throws(LogError) {
         let logs = names.compactMap { SegmentFileName($0) }.filter { $0.kind == .log }
         for name in logs.sorted(by: { $0.offset < $1.offset }) {
@@ -73,7 +72,7 @@ extension PartitionLog {
             topicID = found
             state = .present(hasMetadata: true)
         } catch .corruptFile(let path, _) {
-            // The owner knows the id from the metadata, and the file is written anew.
+            // The caller has the topic id from the cluster metadata, so the file is rewritten.
             opening.filesMended.append(path)
         } catch {
             throw error
@@ -104,13 +103,13 @@ extension PartitionLog {
         try settle(history, now)
         cleanedUpTo = min(cleanedUpTo, logEndOffset)
         try loadProducers(upTo: min(checkedFrom ?? logEndOffset, logEndOffset), now: now)
-        // The replay may have told sealed segments' transaction indexes anew.
+        // Replaying the producer state may have added entries to the transaction indexes of sealed segments.
         for segment in segments.dropLast() {
             if let file = try segment.transactionIndex.write() { flushing.noteForCheckpoint(file) }
         }
     }
 
-    /// No segment: a directory that was made and never written.
+    /// Initializes a log whose directory exists but contains no segment.
     private func startEmpty(at start: Offset, _ now: Timestamp) throws(LogError) {
         opening.hasLostSynced = recoveryPointSaved > start && !isCutMarked
         segments = [
@@ -125,13 +124,13 @@ extension PartitionLog {
         producers?.truncateFully(at: start)
     }
 
-    /// Where the log begins and ends, once its segments are known.
+    /// Sets the log start offset, the durable offset and the recovery point after the segments are loaded.
     private func settle(_ history: LogHistory, _ now: Timestamp) throws(LogError) {
         let wasCut = isCutMarked && opening.bytesCutOff == 0
         opening.hasLostSynced = logEndOffset < history.recoveryPoint && !wasCut
         logStartOffset = max(history.logStartOffset, segments[0].baseOffset)
         if logStartOffset > logEndOffset {
-            // The start was moved, and the log behind it lost: nothing of what is left counts.
+            // The log ends below its checkpointed start offset, so all remaining records count as deleted.
             try truncateFully(andStartAt: logStartOffset, now: now)
             return
         }
@@ -140,15 +139,15 @@ extension PartitionLog {
             flushing.isCutUnsynced = true
             flushing.directoryChanges += 1
             flushing.parentChanges += 1
-            // A killed process has written, not synced, them.
+            // A killed process may have written these segments without syncing them.
             for segment in segments.dropLast() where segment.nextOffset > durableOffset {
                 try keepForCommit([try segment.file()], of: segment)
             }
-            // Nor has it synced whose the log is, if it was killed before the first sync.
+            // If it was killed before the first sync, `partition.metadata` may be unsynced too.
             if history.recoveryPoint == .zero, case .present(hasMetadata: true) = state {
                 flushing.isTopicIDUnsynced = true
             }
-            // Where an empty log begins is told by names alone, which a killed process need not have synced.
+            // Only a file name records the offset of an empty log, and a killed process may not have synced it.
             if size == 0 { durableOffset = min(history.recoveryPoint, logEndOffset) }
         } else {
             durableOffset = logEndOffset

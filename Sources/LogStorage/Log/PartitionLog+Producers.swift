@@ -4,15 +4,13 @@ internal import Ports
 public import ProducerState
 public import Records
 
-/// What the log remembers of its producers and transactions, and the files that let it remember
-/// after a restart.
+/// The log's producer and transaction state, and the snapshot files that restore it after a restart.
 ///
-/// The table is a function of the log. A `.snapshot` named after an offset saves reading what lies
-/// below it. One is written when a segment is sealed, at an orderly stop, and after every
-/// `LogLimit.snapshotInterval` of log; only those at the base of a segment are kept, and the
-/// newest.
+/// The producer table is derived entirely from the log. A `.snapshot` file avoids replaying the log below the offset in
+/// its name. A snapshot is written on segment roll, on clean shutdown, and after every `LogLimit.snapshotInterval`
+/// bytes. Only the latest snapshot and those at segment base offsets are kept.
 extension PartitionLog {
-    /// Whether the log may take the batch of a producer: new, repeated, or an error (KIP-98).
+    /// Validates a batch against the producer state (KIP-98). Returns whether it is new or a duplicate, or throws.
     public func checkProducer(
         _ batch: RecordBatchHeader, marker: EndTransactionMarker? = nil,
         origin: AppendOrigin = .client, mustStartAtZero: Bool = false
@@ -22,26 +20,25 @@ extension PartitionLog {
             batch, marker: marker, origin: origin, mustStartAtZero: mustStartAtZero)
     }
 
-    /// The first offset that read-committed consumers may not reach, nil without an open
-    /// transaction.
+    /// The first offset that `read_committed` consumers must not read, or nil if no transaction is open.
     public var firstUnstableOffset: Offset? {
         producers?.firstUnstableOffset.map { max($0, logStartOffset) }
     }
 
-    /// Up to where read-committed consumers may read.
+    /// Returns the last stable offset, which is the exclusive upper bound for `read_committed` consumers.
     public func lastStableOffset(highWatermark: Offset) -> Offset {
         producers?.lastStableOffset(
             highWatermark: highWatermark, logStartOffset: logStartOffset) ?? highWatermark
     }
 
-    /// The high watermark passed: ended transactions below it no longer hold the last stable offset
-    /// back. Answers whether that may have moved.
+    /// Applies a new high watermark. Completed transactions below it no longer hold back the last stable offset.
+    /// Returns true if the last stable offset may have advanced.
     @discardableResult
     public func highWatermarkAdvanced(to highWatermark: Offset) -> Bool {
         producers?.highWatermarkAdvanced(to: highWatermark) ?? false
     }
 
-    /// The aborted transactions that a read-committed reader of `from..<end` must know of.
+    /// Returns the aborted transactions that a `read_committed` fetch of `from..<end` must include.
     public func abortedTransactions(
         from: Offset, to end: Offset
     ) throws(LogError) -> [AbortedTransaction] {
@@ -53,16 +50,15 @@ extension PartitionLog {
         return found
     }
 
-    /// Forgets producers silent for `producer.id.expiration.ms`. Answers how many.
+    /// Removes producers that have been inactive for `producer.id.expiration.ms`. Returns their number.
     @discardableResult
     public func removeExpiredProducers(now: Timestamp) -> Int {
         producers?.removeExpired(now: now) ?? 0
     }
 
-    // MARK: Following the log
+    // MARK: Applying appended batches
 
-    /// What control batches among `batches` say, before they are written. Most batches are none and
-    /// cost nothing.
+    /// Parses the transaction markers in `batches` before they are written. Data batches are skipped without parsing.
     func markers(
         in bytes: SharedBytes, _ batches: ArraySlice<RecordBatchHeader>
     ) throws(LogError) -> [Offset: EndTransactionMarker] {
@@ -83,7 +79,7 @@ extension PartitionLog {
         return markers
     }
 
-    /// Enters a written batch, and its transaction into the index if it ended one by abort.
+    /// Applies an appended batch to the producer state. An abort marker also adds a transaction index entry.
     func noteProducer(
         of batch: RecordBatchHeader, _ marker: EndTransactionMarker?, in segment: Segment
     ) throws(LogError) {
@@ -98,7 +94,7 @@ extension PartitionLog {
         PathName.join(directory, SegmentFileName(offset, .producerSnapshot).description)
     }
 
-    /// Writes what is known below `end`; it becomes durable with the next checkpoint.
+    /// Writes a snapshot of the producer state at `end`. The next checkpoint syncs it.
     func takeProducerSnapshot(at end: Offset) throws(LogError) {
         guard let producers else { return }
         precondition(producers.mapEndOffset == end, "the table stands at the log end")
@@ -118,10 +114,11 @@ extension PartitionLog {
         snapshots.append(end)
     }
 
-    /// Makes the table anew: from the newest good snapshot at or below `limit`, then from the log.
+    /// Rebuilds the producer table from the latest valid snapshot at or below `limit`, then replays the rest of the
+    /// log.
     ///
-    /// After a recovery `limit` is where the check began, so that markers above it enter the
-    /// transaction indexes again.
+    /// After a recovery, `limit` is the offset at which recovery started, so that abort markers above it are added to
+    /// the transaction indexes again.
     func loadProducers(upTo limit: Offset, now: Timestamp) throws(LogError) {
         guard configuration.tracksProducers else { return }
         while let newest = snapshots.last, newest > limit {
@@ -145,7 +142,7 @@ extension PartitionLog {
         if producers?.mapEndOffset != logEndOffset { standProducersAtEnd() }
     }
 
-    /// A snapshot's table, nil if the file is damaged or gone.
+    /// Reads the producer table from a snapshot. Returns nil if the file is corrupt or missing.
     private func readSnapshot(
         _ offset: Offset, _ now: Timestamp
     ) throws(LogError) -> ProducerTable? {
@@ -161,8 +158,8 @@ extension PartitionLog {
         }
     }
 
-    /// A snapshot tells of the last batch of each producer only. The others that it may repeat are those that lie close
-    /// below.
+    /// Restores earlier batches for duplicate detection by scanning about `LogLimit.recallBytes` below the snapshot. A
+    /// snapshot contains only the last batch of each producer, but a producer may retry earlier ones.
     private func recallBatches() throws(LogError) {
         guard let end = producers?.mapEndOffset, end > segments[0].baseOffset else { return }
         let last = segmentIndex(for: end - 1)
@@ -197,7 +194,8 @@ extension PartitionLog {
         }
     }
 
-    /// A batch that claims to end behind the next one's beginning is damaged: it is left out.
+    /// Replays one segment into the producer table. A batch whose offsets overlap the next batch is corrupt and
+    /// skipped.
     private func replayProducers(
         of segment: Segment, from start: Offset, upTo end: Offset
     ) throws(LogError) {
@@ -227,7 +225,7 @@ extension PartitionLog {
         }
     }
 
-    /// The log's end was cut to `end`: forgets what was learned above it.
+    /// Rolls the producer state back after the log was truncated to `end`.
     func truncateProducers(to end: Offset, now: Timestamp) throws(LogError) {
         guard let table = producers else { return }
         if table.count == 0, table.open.isEmpty, table.unreplicated.isEmpty {
@@ -241,13 +239,13 @@ extension PartitionLog {
         }
     }
 
-    /// All snapshots go: the log begins anew.
+    /// Removes all producer snapshots, for a log that restarts empty.
     func removeSnapshots() throws(LogError) {
         for snapshot in snapshots { try removeIfPresent(snapshotPath(snapshot)) }
         snapshots.removeAll()
     }
 
-    /// Nothing more is known of producers up to the log end; what is known stays.
+    /// Moves the producer table's end offset to the log end offset without changing any producer's state.
     private func standProducersAtEnd() {
         if producers?.count == 0 {
             producers?.truncateFully(at: logEndOffset)
@@ -256,7 +254,7 @@ extension PartitionLog {
         }
     }
 
-    /// Forgets snapshots that no kept segment needs, and answers their paths.
+    /// Stops tracking the snapshots below `start` and returns their paths for deletion.
     func forgetSnapshots(below start: Offset) -> [String] {
         let gone = snapshots.filter { $0 < start }
         snapshots.removeAll { $0 < start }

@@ -4,18 +4,17 @@ internal import Ports
 internal import Records
 
 extension PartitionLog {
-    /// Whole batches from the one that holds `offset`, up to but not including the first that
-    /// reaches `bound`.
+    /// Reads complete batches, starting with the one that contains `offset`. Batches with any offset at or above
+    /// `bound` are excluded.
     ///
     /// - Parameters:
-    ///   - bound: high watermark, last stable offset or log end, as the reader may see.
+    ///   - bound: the high watermark, last stable offset or log end offset, depending on the fetch isolation.
     ///   - maxBytes: a limit that only the first batch may exceed, and only with `minOneBatch`
     ///     (KIP-74).
-    /// - Returns: batches of one segment. Empty at `bound` and above it, and where nothing fits.
+    /// - Returns: batches from a single segment. The slice is empty if `offset >= bound` or no batch fits `maxBytes`.
     /// - Throws: `offsetOutOfRange` outside `logStartOffset ... logEndOffset`.
     ///
-    /// A reader that goes on where it stopped costs no search. May block on the disk for a cold
-    /// index.
+    /// A sequential read needs no index lookup. Other reads may block on disk I/O if the index is not cached.
     public func read(
         from offset: Offset, upTo bound: Offset, maxBytes: Int, minOneBatch: Bool
     ) throws(LogError) -> LogSlice {
@@ -32,8 +31,7 @@ extension PartitionLog {
                 return try slice(
                     segment, from: offset, at: start, upTo: bound, maxBytes, minOneBatch)
             }
-            // Compaction may have taken the segment's last offsets: what comes next is in a later
-            // one.
+            // Compaction may have removed the segment's last offsets, so continue in the next segment.
             index += 1
         }
         return empty(at: offset, segments[min(index, segments.count - 1)])
@@ -65,8 +63,8 @@ extension PartitionLog {
             end: offset, count: 0, file: nil)
     }
 
-    /// Bytes of batches between two offsets, for `min.bytes`: exact within a segment, and exact
-    /// enough between them.
+    /// Returns the number of bytes between two offsets, for the `min.bytes` check of a fetch. The result is exact
+    /// within a segment and may be approximate across segments.
     public func bytes(from offset: Offset, upTo bound: Offset) throws(LogError) -> Int64 {
         let from = max(offset, logStartOffset)
         let to = min(bound, logEndOffset)

@@ -2,16 +2,16 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// After a stop of any kind: which files count, which segments are checked.
+/// Log recovery at startup: deciding which files are valid and which segments must be verified.
 extension PartitionLog {
-    /// Opens all segments: those below the recovery point, and all after a clean stop, at their
-    /// word, the others batch by batch.
+    /// Opens all segments. Segments below the recovery point, and all segments after a clean shutdown, are opened
+    /// without verification. The others are verified batch by batch.
     ///
     /// The first corrupt batch above the recovery point ends the log, because it may be a torn write.
     /// A check begins at an index entry, which may lie far below the recovery point. A batch there was
     /// synced, so a CRC mismatch is not a torn write: recovery keeps the batch for the scrubber to repair.
     ///
-    /// Answers where the check began, nil if there was none.
+    /// Returns the offset at which verification started, or nil if no segment was verified.
     func openSegments(_ history: LogHistory) throws(LogError) -> Offset? {
         var index = 0
         var checkedFrom: Offset?
@@ -19,8 +19,8 @@ extension PartitionLog {
             openingProgress?(segments.count - index)
             let segment = segments[index]
             let next = index + 1 < segments.count ? segments[index + 1].baseOffset : nil
-            // Where the recovery point is the segment's end, its indexes were perhaps written after
-            // it.
+            // A segment that ends exactly at the recovery point is verified, because its indexes may have been written
+            // after that checkpoint.
             let isTrusted =
                 history.wasCleanShutdown || next.map { $0 < history.recoveryPoint } ?? false
             if isTrusted, try openTrusted(segment, next: next) {
@@ -45,8 +45,8 @@ extension PartitionLog {
         return try segment.openSealed(nextOffset: next, configuration)
     }
 
-    /// Checks a segment from where it resumed. False if the log ends in it although there are later
-    /// segments.
+    /// Verifies a segment from the position set by `resume`. Returns false if the log ends in this segment, so that the
+    /// later segments must be removed.
     private func recover(
         _ segment: Segment, upTo fileSize: Int, next: Offset?, _ history: LogHistory
     ) throws(LogError) -> Bool {
@@ -90,8 +90,8 @@ extension PartitionLog {
 
     // MARK: Epochs
 
-    /// Takes the epoch file. A missing one belongs to a log that ended before its first checkpoint,
-    /// a damaged one is rebuilt: both from the batches.
+    /// Loads the leader epoch checkpoint. If the file is corrupt, or missing because the log stopped before its first
+    /// checkpoint, the epochs are later rebuilt from the batches.
     func loadEpochs() throws(LogError) {
         do throws(LogError) {
             if let entries = try LeaderEpochFile(in: directory, on: fileSystem).read() {
@@ -107,7 +107,7 @@ extension PartitionLog {
         }
     }
 
-    /// Learns the epochs from all batches' headers, where the file could not tell them.
+    /// Rebuilds the leader epoch cache from all batch headers if the checkpoint file was missing or corrupt.
     func rebuildEpochs() throws(LogError) {
         guard mustRebuildEpochs else { return }
         mustRebuildEpochs = false
@@ -126,14 +126,13 @@ extension PartitionLog {
 
     // MARK: Leftovers
 
-    /// Deals with what an interrupted change left behind, and answers which segment files count.
+    /// Cleans up the files of interrupted operations and returns the valid segment files.
     ///
-    /// - `.deleted`: was to be removed. `.tmp`: a replacement that was not finished. `.cleaned`: a
-    ///   compaction that was not finished.
-    /// - `.swap`: a compaction that was finished and not yet put in place. Its segment takes the
-    ///   place of those it was made from. With a `.cleaned` at or below it, it is half of one that is
-    ///   still to be finished, or was taken back: dropped.
-    /// - An index without a log is of no use.
+    /// - `.deleted` (pending deletion), `.tmp` (incomplete replacement) and `.cleaned` (incomplete compaction) files
+    ///   are removed.
+    /// - A `.swap` file is the output of a completed compaction and replaces its source segments. If a `.cleaned` file
+    ///   exists at or below its offset, the compaction was incomplete or withdrawn, and the `.swap` file is removed.
+    /// - An index without a log file is removed.
     func sweep(_ names: [String]) throws(LogError) -> Set<SegmentFileName> {
         var files: Set<SegmentFileName> = []
         var (swaps, cleaned): ([SegmentFileName], [SegmentFileName]) = ([], [])
@@ -172,8 +171,8 @@ extension PartitionLog {
         flushing.directoryChanges += 1
     }
 
-    /// Removes a compaction that was not finished. Its `.cleaned` go last, for what makes a start drop a
-    /// `.swap` is that there is one.
+    /// Removes the files of an incomplete compaction. The `.cleaned` files are removed last, because without them the
+    /// next startup would treat the `.swap` files as complete.
     private func drop(
         _ swaps: [SegmentFileName], _ cleaned: [SegmentFileName]
     ) throws(LogError) {
@@ -182,8 +181,8 @@ extension PartitionLog {
         for name in cleaned { try mend(removing: "\(name).cleaned") }
     }
 
-    /// Puts compacted segments in the place of what they were made from: the old files go, then the log
-    /// gets its name, then its indexes, each durably before the next.
+    /// Completes interrupted swaps. Removes the source segments, renames the log files, and then renames the indexes,
+    /// syncing the directory after each step.
     private func complete(
         _ swaps: [SegmentFileName], _ files: inout Set<SegmentFileName>
     ) throws(LogError) {

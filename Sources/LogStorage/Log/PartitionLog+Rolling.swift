@@ -2,9 +2,9 @@ public import Model
 internal import Ports
 internal import Records
 
-/// When a segment is full, and what then happens.
+/// Segment rolling: deciding when to start a new active segment, and starting it.
 extension PartitionLog {
-    /// Whether the batch belongs into a new segment; `runBytes` are about to be written before it.
+    /// Returns true if `batch` needs a new segment. `runBytes` is the size of the unwritten batches that precede it.
     func mustRoll(
         before batch: RecordBatchHeader, after runBytes: Int, now: Timestamp
     ) throws(LogError) -> Bool {
@@ -19,7 +19,7 @@ extension PartitionLog {
         return try age(of: segment, at: batch.maxTimestamp, now) > maxAge(of: segment)
     }
 
-    /// How long the segment has waited, by its records' clock if they have one (KIP-33).
+    /// Returns the segment's age in milliseconds, from record timestamps if available, else from its creation (KIP-33).
     private func age(
         of segment: Segment, at newest: Timestamp, _ now: Timestamp
     ) throws(LogError) -> Int64 {
@@ -30,10 +30,10 @@ extension PartitionLog {
         return overflow ? 0 : age
     }
 
-    /// `segment.ms` less this segment's share of `segment.jitter.ms`. The share follows from the
-    /// partition and the segment's base, so that it is the same after a restart.
+    /// Returns `segment.ms` minus this segment's jitter (up to `segment.jitter.ms`). The jitter is derived from the
+    /// partition and the base offset, so it is the same after a restart.
     private func maxAge(of segment: Segment) -> Int64 {
-        // An open segment is not compacted: it must close in time for the latest allowed.
+        // The active segment is never compacted, so it must roll within `max.compaction.lag.ms`.
         let limit = configuration.compactionLagMax ?? configuration.segmentAge
         let age = min(configuration.segmentAge, limit).inMilliseconds
         let jitter = min(configuration.segmentJitter.inMilliseconds, age)
@@ -46,17 +46,17 @@ extension PartitionLog {
         return age - Int64(generator.next() % UInt64(jitter))
     }
 
-    /// Makes room for a batch. The new segment begins at the log end; for a batch too far above it,
-    /// at the batch.
+    /// Rolls a new segment for `batch`. It starts at the log end offset, or at the batch's base offset if the batch's
+    /// relative offsets would otherwise exceed 31 bits.
     func roll(before batch: RecordBatchHeader, now: Timestamp) throws(LogError) {
         let isTooFar = batch.lastOffset - logEndOffset > Int64(Int32.max)
         try begin(at: isTooFar ? batch.baseOffset : logEndOffset, now: now)
     }
 
-    /// Closes the active segment and begins another at the log end, if the active one holds
-    /// anything.
+    /// Seals the active segment and starts a new one at the log end offset. Does nothing if the active segment is
+    /// empty.
     ///
-    /// Its files join the next flush. The state of the producers is written with it.
+    /// A producer snapshot is written, and the next flush syncs the sealed segment's files.
     public func roll(now: Timestamp) throws(LogError) {
         try checkOpen()
         guard active.size > 0 else { return }
@@ -70,16 +70,17 @@ extension PartitionLog {
             at: base, in: directory, on: fileSystem, isOnDisk: false, now: now)
         if closed.size == 0 {
             if closed.isOnDisk {
-                // One of both names is always there: it tells where the log ends.
+                // Create the new file before removing the old one, so that a file name always records the log end
+                // offset.
                 try make(next)
                 try removeFiles(of: closed)
             }
             segments[segments.count - 1] = next
             return
         }
-        // A segment must not outlive the name of the one before it.
+        // Sync the directory, so that a crash cannot keep the new segment but lose the previous one.
         if flushing.directorySynced < flushing.directoryChanges { try syncDirectory() }
-        // Nor what was cut off its end: that would seem to lead up to the next segment.
+        // Sync a pending truncation too. Otherwise truncated batches could reappear before the new segment.
         if let file = closed.openLogFile, flushing.isWaiting(file) {
             try syncing { () throws(FileError) in try file.sync() }
         }

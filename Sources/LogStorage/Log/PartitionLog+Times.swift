@@ -4,7 +4,7 @@ public import Model
 internal import Ports
 internal import Records
 
-/// A record's place and time, as ListOffsets answers it.
+/// The timestamp, offset and leader epoch of a record, as returned in a ListOffsets response.
 public struct TimestampOffset: Hashable, Sendable {
     public let timestamp: Timestamp
     public let offset: Offset
@@ -64,8 +64,8 @@ public struct BatchTimestampSearch: Sendable {
 extension PartitionLog {
     /// The first record whose timestamp is at or after `target`, nil if there is none.
     ///
-    /// Reads and unpacks one batch, and may walk over some: not for a hot path. May block on the
-    /// disk.
+    /// This method decompresses one batch and may scan several headers, so avoid it on hot paths. It may block on disk
+    /// I/O.
     public func lookUp(_ target: Timestamp) throws(LogError) -> TimestampOffset? {
         var start = logStartOffset
         while true {
@@ -113,7 +113,7 @@ extension Segment {
         _ target: Timestamp, from start: Offset, decompressedMax: Int
     ) throws(LogError) -> TimestampSearch {
         guard size > 0 else { return .finished(nil) }
-        // The entry below the target: up to its offset all records are older.
+        // Start at the last index entry below the target. All records up to its offset are older than the target.
         let floor =
             target > Timestamp(0) ? try timeIndex.floor(Timestamp(target.rawValue - 1)) : nil
         let from = max(floor?.offset ?? baseOffset, start)

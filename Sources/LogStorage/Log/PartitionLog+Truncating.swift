@@ -3,26 +3,26 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// Cutting the log at its end: a follower whose history parts from the leader's, and a snapshot in
-/// place of the log.
+/// Truncation of the end of the log, for a follower that has diverged from the leader or a log replaced by a snapshot.
 ///
-/// A truncation lowers the recovery point. Until the lower one is in the checkpoint file, a crash
-/// could take bytes appended later for checked ones. So the owner writes the checkpoint before it
-/// appends again (`isRecoveryPointLowered`); many partitions that are truncated together share one
-/// write. Until then a mark in the log's directory tells a start why the log ends below its recovery
-/// point: else that is damage, and the broker no longer counts as having what it promised.
+/// Truncation lowers the recovery point. Until the lower value is checkpointed, recovery would skip batches appended
+/// after the truncation. The owner must therefore write the checkpoint before the next append
+/// (`isRecoveryPointLowered`). Partitions that are truncated together share one write.
+///
+/// Until that write, a marker file in the log's directory explains why the log ends below its recovery point. Without
+/// the marker, startup would conclude that the broker has lost synced data.
 extension PartitionLog {
     static let cutMark = ".martlet_cut"
 
-    /// Removes everything at and above `offset`. In the middle of a batch the whole batch goes.
+    /// Removes all records at and above `offset`. If `offset` is inside a batch, the whole batch is removed.
     ///
-    /// Answers whether anything was removed. Blocks on the disk for a moment where segments go.
+    /// Returns true if any records were removed. Blocks briefly on disk I/O if segments are deleted.
     @discardableResult
     public func truncate(to offset: Offset, now: Timestamp) throws(LogError) -> Bool {
         try checkOpen()
         precondition(offset >= .zero, "a place in a log")
         guard offset < logEndOffset else {
-            // An epoch that began here and wrote nothing may still be of the other history.
+            // An epoch without records that starts here may still belong to the divergent history.
             if epochs.truncateEnd(at: offset) { flushing.epochsChanged += 1 }
             return false
         }
@@ -32,7 +32,7 @@ extension PartitionLog {
         }
         try endCleaning()
         try markCut(from: offset)
-        // Segments go from the last on, so that a crash on the way leaves no gap.
+        // Delete the newest segment first, so that a crash midway leaves no offset gap.
         let last = segmentIndex(for: offset)
         let removed = segments.count - 1 > last
         while segments.count - 1 > last {
@@ -47,8 +47,8 @@ extension PartitionLog {
         return true
     }
 
-    /// Removes everything; the next offset is `offset`. Blocks on the disk for a moment; but where the log's directory
-    /// is new, the next commit makes it durable, and until then nothing counts as that.
+    /// Removes all records and restarts the log at `offset`. Blocks briefly on disk I/O. If the log's directory has not
+    /// been synced yet, the durable offset stays at zero until the next commit.
     public func truncateFully(andStartAt offset: Offset, now: Timestamp) throws(LogError) {
         try checkOpen()
         precondition(offset >= .zero, "a place in a log")
@@ -57,8 +57,8 @@ extension PartitionLog {
         try markCut(from: min(offset, logStartOffset))
         let segment = Segment(
             at: offset, in: directory, on: fileSystem, isOnDisk: false, now: now)
-        // The empty segment's name is what tells a restart where the log begins: it is there before the others go, but
-        // for one that has it.
+        // The empty segment's file name preserves the start offset across a restart. It is therefore created before the
+        // old segments are removed, unless one of them has the same name.
         let hasNamesake = segments.contains { $0.isOnDisk && $0.baseOffset == offset }
         let wasOnDisk = isOnDisk
         let isWanted = wasOnDisk || offset > .zero
@@ -87,12 +87,12 @@ extension PartitionLog {
         do throws(FileError) {
             try fileSystem.leaveMark(Self.cutMark, in: directory)
         } catch {
-            // A full disk must let a log be cut; a false alarm is the worst that comes of it.
+            // Truncation must work on a full disk. At worst, the missing marker causes a false report of data loss.
             guard error.kind == .noSpace else { throw .file(error) }
         }
     }
 
-    /// Takes the mark of a truncation away, if there is one and the checkpoint file has the lower recovery point.
+    /// Removes the truncation marker, if there is one, once the lowered recovery point has been checkpointed.
     public func unmarkCut() throws(LogError) {
         guard isCutMarked, isOnDisk, !isRecoveryPointLowered else { return }
         try removeIfPresent(PathName.join(directory, Self.cutMark))
@@ -117,12 +117,11 @@ extension PartitionLog {
         flushing.directorySynced = flushing.directoryChanges
     }
 
-    /// Removes a segment's files; those that do not exist are fine.
+    /// Removes a segment's files, ignoring those that do not exist.
     func removeFiles(of segment: Segment) throws(LogError) {
         segment.release()
         flushing.directoryChanges += 1
-        // The log goes last: indexes without a log are swept at the next start, a log without is
-        // rebuilt.
+        // Remove the log file last. After a crash, startup rebuilds missing indexes and removes orphaned ones.
         for kind in segment.fileKinds.reversed() { try removeIfPresent(segment.path(kind)) }
     }
 
@@ -136,7 +135,7 @@ extension PartitionLog {
 }
 
 extension Segment {
-    /// Cuts everything from the batch that reaches `offset` on; the segment is open again.
+    /// Removes the batch that contains `offset` and all later batches. The segment accepts appends again.
     func truncate(to offset: Offset) throws(LogError) {
         guard isOnDisk else { return }
         let position = try position(of: offset)

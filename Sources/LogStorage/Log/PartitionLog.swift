@@ -4,82 +4,83 @@ internal import Ports
 public import ProducerState
 internal import Records
 
-/// The log of one partition: an ordered run of batches in the segments of one directory.
+/// The log of one partition: a sequence of record batches, stored in the segments of one directory (Kafka's
+/// `UnifiedLog`).
 ///
-/// It lives on the loop that owns the partition and is used only there. It knows no leaders or
-/// followers: who may append, and up to where others may read, its owner decides.
+/// The log is confined to the event loop that owns the partition. It has no notion of leaders or followers. Its owner
+/// decides which appends are allowed and up to which offset reads may go.
 ///
-/// Four offsets in ascending order: `logStartOffset`, the first that is kept; `recoveryPoint`,
-/// below which a restart need not look; `durableOffset`, below which everything survives a power
-/// cut; `logEndOffset`, the next to write.
+/// The log tracks four offsets, in ascending order:
 ///
-/// Writing is in two steps. `append` writes to the page cache at once. `prepareFlush` tells which
-/// files to sync, the owner has that done elsewhere, and `flushCompleted` moves the durable offset
-/// (group commit).
+/// - `logStartOffset`: the first retained offset.
+/// - `recoveryPoint`: recovery skips the batches below it.
+/// - `durableOffset`: the batches below it survive a power failure.
+/// - `logEndOffset`: the next offset to write.
 ///
-/// A log that was never written has no directory: it is made, with all files, by the first append.
+/// Writes use group commit. `append` writes to the page cache immediately. `prepareFlush` returns the files to sync,
+/// the owner syncs them on another thread, and `flushCompleted` advances the durable offset.
+///
+/// The directory and its files are created lazily by the first append.
 public final class PartitionLog {
     public let partition: TopicPartition
     /// The partition's directory.
     public private(set) var directory: String
     public internal(set) var topicID: TopicID?
-    /// The topic's settings; new ones hold from the next append on.
+    /// The topic's configuration. Changes take effect with the next append.
     public var configuration: LogConfiguration {
         didSet { producers?.expiration = configuration.producerExpiration }
     }
 
     let fileSystem: any FileSystem
 
-    /// Ascending by base offset, never empty; the last one is appended to.
+    /// The segments in ascending order of base offset. Never empty; the last one is the active segment.
     var segments: [Segment]
     var epochs = LeaderEpochCache()
-    /// Producers and transactions, nil where they are not tracked (the metadata log).
+    /// The producer and transaction state, or nil for a log that does not track it (the metadata log).
     public internal(set) var producers: ProducerTable?
     /// Offsets of the producer snapshots on the disk, ascending.
     var snapshots: [Offset] = []
 
-    /// First offset that is kept.
+    /// The first retained offset.
     public internal(set) var logStartOffset: Offset
-    /// Everything below is on the disk for good.
+    /// The offset below which all batches have been synced to disk.
     public internal(set) var durableOffset: Offset
-    /// What to write to the recovery point checkpoint: everything below, and what is known about it
-    /// (epochs, producers), is on the disk for good. Never above `durableOffset`.
+    /// The value for the recovery point checkpoint. All batches below it, and their leader epochs and producer state,
+    /// have been synced to disk. Never above `durableOffset`.
     public internal(set) var recoveryPoint: Offset
 
-    /// What opening the log found and mended.
+    /// A summary of what was found and repaired while the log was opened.
     public internal(set) var opening = LogOpening()
-    /// There is no trustworthy epoch file: epochs are learned from the batches when the log is
-    /// opened.
+    /// True if the leader epoch checkpoint is missing or corrupt, so that opening the log must rebuild the epochs.
     var mustRebuildEpochs = false
 
-    /// Hears, while the log is opened, how many segments are still to be opened or checked.
+    /// Called during opening with the number of segments that remain to be opened or recovered.
     var openingProgress: ((Int) -> Void)?
 
-    /// The highest recovery point that the checkpoint file may say, as far as its owner has told.
+    /// The highest recovery point that the checkpoint file may contain, as reported by the owner.
     public internal(set) var recoveryPointSaved: Offset
-    /// The lowest: what lies below is checked by no restart.
+    /// The lowest recovery point that the checkpoint file may contain. No recovery verifies segments below it.
     public internal(set) var recoveryPointKept: Offset
-    /// The directory may hold `cutMark`.
+    /// True if the directory may contain the truncation marker `cutMark`.
     var isCutMarked = false
-    /// What the mark of a copy says, while the directory holds one.
+    /// The offset in the copy marker, or nil if the directory has none. See `markCopy`.
     var copiedUpTo: Offset?
 
-    /// Everything below was compacted: what to write to the cleaner's checkpoint.
+    /// The offset below which the log has been compacted. It is the value for the cleaner checkpoint.
     public internal(set) var cleanedUpTo = Offset.zero
-    /// A compaction under way.
+    /// The running compaction or repair.
     var cleaning: CleaningJob?
 
     var state: State
     var flushing = FlushState()
-    /// Files that are still to be renamed.
+    /// Deleted segments whose files may not have been renamed yet.
     var removals: [SegmentRemoval] = []
 
     /// absent → present, at the first append; any → closed.
     enum State {
         /// Nothing is on the disk yet.
         case absent
-        /// The directory exists. `hasMetadata`: so does `partition.metadata`, or there is none to
-        /// write.
+        /// The directory exists. `hasMetadata` is true if `partition.metadata` exists too, or is not needed.
         case present(hasMetadata: Bool)
         case closed
     }
@@ -116,27 +117,27 @@ public final class PartitionLog {
     /// The next offset to write.
     public var logEndOffset: Offset { active.nextOffset }
 
-    /// Everything below survives a power cut, or need not be kept.
+    /// The offset below which every record is either durable or deleted.
     public var keptEnd: Offset {
-        // A new directory takes the start with it if it is lost.
+        // The log start offset counts only if the directory is durable, because it would be lost with the directory.
         isDirectoryDurable ? max(durableOffset, logStartOffset) : durableOffset
     }
 
-    /// Where the next batch will lie.
+    /// The position at which the next batch will be written.
     public var end: LogPosition {
         LogPosition(
             offset: active.nextOffset, segmentBaseOffset: active.baseOffset, position: active.size)
     }
 
-    /// Base of the segment that is appended to.
+    /// The base offset of the active segment.
     public var activeSegmentBaseOffset: Offset { active.baseOffset }
 
-    /// Bytes of batches in all segments.
+    /// The total size of all segments in bytes.
     public var size: Int64 { segments.reduce(0) { $0 + Int64($1.size) } }
 
     public var segmentCount: Int { segments.count }
 
-    /// Largest timestamp of a record that is kept, -1 if there is none.
+    /// The largest timestamp in any segment, or -1 if there is none.
     public var maxTimestamp: Timestamp {
         segments.reduce(.none) { max($0, $1.maxTimestamp) }
     }
@@ -150,7 +151,7 @@ public final class PartitionLog {
     /// The epoch of the record before the log end, as a follower reports it (`LastFetchedEpoch`).
     public var lastFetchedEpoch: LeaderEpoch? { latestEpoch }
 
-    /// Where `epoch`, or the largest below it, ends (KIP-279): see `LeaderEpochCache.endOffset`.
+    /// Returns the largest epoch at or below `epoch`, and its end offset (KIP-279). See `LeaderEpochCache.endOffset`.
     public func endOffset(of epoch: LeaderEpoch) -> OffsetAndEpoch {
         epochs.endOffset(of: epoch, logEndOffset: logEndOffset)
     }
@@ -158,36 +159,37 @@ public final class PartitionLog {
     /// The epoch of the record at `offset`, nil if it is not known.
     public func epoch(at offset: Offset) -> LeaderEpoch? { epochs.epoch(at: offset) }
 
-    /// Whether a truncation lowered the recovery point below what the checkpoint file says: the
-    /// file must be written before the next append.
+    /// True if a truncation lowered the recovery point below the checkpointed value. The owner must then write the
+    /// checkpoint file before the next append.
     public var isRecoveryPointLowered: Bool { recoveryPoint < recoveryPointSaved }
 
-    /// The owner wrote `offset` to the checkpoint file.
+    /// Records that the owner has written `offset` to the recovery point checkpoint.
     public func recoveryPointWritten(_ offset: Offset) {
         recoveryPointSaved = offset
         recoveryPointKept = offset
     }
 
-    /// The owner takes the recovery point to write it: until that has happened, or failed, the file may say this or
-    /// what it said before.
+    /// Returns the recovery point for a checkpoint write. Until the write completes, the log assumes that the file may
+    /// contain either this value or the previous one.
     public func recoveryPointTaken() -> Offset {
         recoveryPointSaved = max(recoveryPointSaved, recoveryPoint)
         recoveryPointKept = min(recoveryPointKept, recoveryPoint)
         return recoveryPoint
     }
 
-    /// The file may say anything, for the row of an earlier namesake may stand there.
+    /// Records that the checkpointed value is unknown, because the file may have an entry from an earlier log with the
+    /// same name.
     public func recoveryPointUnknown() {
         recoveryPointSaved = Offset(.max)
         recoveryPointKept = .zero
     }
 
-    /// Nothing can be read or written any more.
+    /// True if the log is closed and rejects reads and appends.
     public var isClosed: Bool {
         if case .closed = state { true } else { false }
     }
 
-    /// Whether anything of the log is on the disk.
+    /// True if the log is open and its directory exists.
     public var isOnDisk: Bool {
         switch state {
         case .absent, .closed: false
@@ -195,7 +197,7 @@ public final class PartitionLog {
         }
     }
 
-    /// Index of the last segment whose base is at or below `offset`; 0 below all.
+    /// Returns the index of the last segment whose base offset is at or below `offset`, or 0 if there is none.
     func segmentIndex(for offset: Offset) -> Int {
         if offset >= active.baseOffset { return segments.count - 1 }
         return max(0, segments.firstIndexAfter { $0.baseOffset > offset } - 1)

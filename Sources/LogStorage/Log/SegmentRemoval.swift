@@ -1,41 +1,41 @@
 public import Ports
 internal import Synchronization
 
-/// Files of segments that a log has let go of: first renamed to `.deleted`, after `file.delete.delay.ms`
-/// removed; on a disk that has no room for another name, removed at once. Both block on the disk and are
-/// for a thread of their own.
+/// The asynchronous deletion of segment files. The files are renamed to `.deleted` and removed after
+/// `file.delete.delay.ms`, or immediately if the disk is too full for the rename. Both steps block on disk I/O and
+/// belong on a background thread.
 ///
-/// Whoever is about to make files of the same names has the renames done first (`settleRemovals`), so each
-/// is made once, under a lock, in order.
+/// The log also runs the renames itself before it creates files with the same names (`settleRemovals`). A lock ensures
+/// that each rename happens once and in order.
 public final class SegmentRemoval: Sendable {
     private struct Names {
-        /// Still under their own names, in the order of renaming.
+        /// The files that have not been renamed yet, in rename order.
         var waiting: ArraySlice<String>
         var renamed: [String] = []
     }
 
     static let suffix = ".deleted"
 
-    /// What must be on the disk before they go. Apart from the names, which a loop may wait for.
+    /// The files to sync before the first rename. They have their own lock, because an event loop may wait for `names`.
     private let heirs: Mutex<FlushTicket?>
     private let names: Mutex<Names>
     private let isDone = Atomic<Bool>(false)
-    /// Files it began with; some of them may never have been made.
+    /// The initial number of paths. Some of the files may never have existed.
     public let count: Int
 
-    /// - Parameter heirs: is made durable before the first of them goes.
+    /// - Parameter heirs: the files to sync before the first file is renamed.
     init(renaming paths: [String], after heirs: FlushTicket? = nil) {
         count = paths.count
         self.heirs = Mutex(heirs)
         names = Mutex(Names(waiting: paths[...]))
     }
 
-    /// Waits for no disk.
+    /// True once all files are renamed. Reading it never blocks.
     var isRenamed: Bool { isDone.load(ordering: .acquiring) }
 
-    /// Renames what is not renamed yet. Files that do not exist are fine.
+    /// Renames the remaining files, ignoring those that do not exist.
     ///
-    /// After an error that is neither `noSpace` nor `notFound` the directory is not to be trusted.
+    /// After any error other than `noSpace` or `notFound`, the log directory must be treated as failed.
     public func rename(on fileSystem: any FileSystem) throws(FileError) {
         guard !isRenamed else { return }
         let failure = heirs.withLock { heirs -> FileError? in
@@ -51,7 +51,7 @@ public final class SegmentRemoval: Sendable {
         try renameWithoutHeirs(on: fileSystem)
     }
 
-    /// The same where the whole log goes.
+    /// Like `rename`, but without syncing `heirs` first. Used when the whole log is deleted.
     func renameWithoutHeirs(on fileSystem: any FileSystem) throws(FileError) {
         let failure = names.withLock { names -> FileError? in
             while let path = names.waiting.first {
@@ -76,13 +76,13 @@ public final class SegmentRemoval: Sendable {
             renamed.append(path + suffix)
         } catch {
             guard error.kind == .noSpace else { throw error }
-            // A longer name needs room in the directory, and this is what makes room.
-            // Readers keep the file open.
+            // The longer name needs space in the directory, so remove the file instead, which frees space. Reads in
+            // progress keep the file open.
             try fileSystem.remove(path)
         }
     }
 
-    /// Removes them, renaming first what is not renamed yet. Those that are gone are fine.
+    /// Completes any pending renames and removes the files, ignoring those that do not exist.
     public func perform(on fileSystem: any FileSystem) throws(FileError) {
         try rename(on: fileSystem)
         for path in names.withLock({ $0.renamed }) { try fileSystem.removeTree(path) }

@@ -2,14 +2,14 @@ public import Bytes
 public import Model
 public import Ports
 
-/// A finished snapshot, read in slices (FetchSnapshot) or whole.
+/// A reader for a complete metadata snapshot, either in chunks (FetchSnapshot) or as a whole.
 public struct SnapshotReader: Sendable {
     public let id: OffsetAndEpoch
     public let file: any File
     /// Length in bytes.
     public let size: Int64
 
-    /// Up to `count` bytes from `position`, which must lie inside the file; fewer at its end.
+    /// Reads up to `count` bytes at `position`, which must be inside the file. Returns fewer at the end of the file.
     public func read(at position: Int64, count: Int) throws(LogError) -> SharedBytes {
         precondition(position >= 0 && position <= size, "a position inside the snapshot")
         return try file.readExactly(
@@ -17,11 +17,10 @@ public struct SnapshotReader: Sendable {
     }
 }
 
-/// A snapshot that is being written or received, slice by slice. Until `freeze` it does not exist
-/// for anybody.
+/// A writer for a metadata snapshot that is being generated or downloaded. The snapshot is invisible until `freeze`.
 public struct SnapshotWriter: Sendable {
     public let id: OffsetAndEpoch
-    /// Bytes so far: where the next slice must begin.
+    /// The number of bytes written so far, which is also the position of the next chunk.
     public private(set) var size: Int64 = 0
 
     private let file: any File
@@ -43,25 +42,25 @@ public struct SnapshotWriter: Sendable {
         size += Int64(bytes.count)
     }
 
-    /// What was written so far, to be checked before anybody sees it. Blocks on the disk.
+    /// Reads back the bytes written so far, for validation before `freeze`. Blocks on disk I/O.
     public func contents() throws(LogError) -> SharedBytes {
         try file.readExactly(at: 0, count: Int(size))
     }
 
-    /// Makes the snapshot durable, then visible under its name. Blocks on the disk.
+    /// Syncs the snapshot and renames it to its final name. Blocks on disk I/O.
     public func freeze() throws(LogError) {
         let directory = PathName.parent(of: path)
         try onDisk { () throws(FileError) in
             try file.sync()
             try fileSystem.rename(path + ".part", to: path)
             try fileSystem.syncDirectory(directory)
-            // The directory itself may be as new as its first file.
+            // The directory itself may have just been created, so sync its parent too.
             try fileSystem.syncDirectory(PathName.parent(of: directory))
         }
         file.close()
     }
 
-    /// Gives the snapshot up and removes what was written, unless it has its name already.
+    /// Abandons the snapshot and removes its `.part` file. A snapshot that has its final name is kept.
     public func discard() throws(LogError) {
         file.close()
         do throws(FileError) {

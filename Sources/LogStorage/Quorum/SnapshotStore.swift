@@ -2,19 +2,17 @@ public import Bytes
 public import Model
 public import Ports
 
-/// The files the metadata quorum keeps beside its log in `__cluster_metadata-0`: snapshots and
-/// `quorum-state`.
+/// The store for the metadata quorum's snapshots and `quorum-state` file in `__cluster_metadata-0`.
 ///
-/// A snapshot is named by what it contains: `<end offset, 20 digits>-<epoch, 10
-/// digits>.checkpoint`. It is written as `….part` and renamed once it is durable, so that a
-/// snapshot which can be seen is whole. All calls may block on the disk.
+/// A snapshot is named `<end offset, 20 digits>-<epoch, 10 digits>.checkpoint`. It is written with a `.part` suffix and
+/// renamed once it is durable, so every visible snapshot is complete. All methods may block on disk I/O.
 public struct SnapshotStore: Sendable {
     public static let directoryName = TopicPartition.metadata.description
     static let suffix = ".checkpoint"
     static let partSuffix = ".checkpoint.part"
     static let quorumStateName = "quorum-state"
-    /// Initial records that formatting leaves in the metadata log directory, for the first
-    /// controller.
+    /// The file with the bootstrap records for the first controller, which formatting writes to the metadata log
+    /// directory.
     public static let bootstrapName = "bootstrap.checkpoint"
 
     /// `…/__cluster_metadata-0`.
@@ -27,7 +25,7 @@ public struct SnapshotStore: Sendable {
         self.fileSystem = fileSystem
     }
 
-    /// The snapshots there are, oldest first.
+    /// Lists the complete snapshots, oldest first.
     public func list() throws(LogError) -> [OffsetAndEpoch] {
         let entries: [DirectoryEntry]
         do throws(FileError) {
@@ -43,8 +41,7 @@ public struct SnapshotStore: Sendable {
         return found.sorted { $0.offset < $1.offset }
     }
 
-    /// Removes unfinished snapshots and those that were to be removed: at the start, before any is
-    /// written.
+    /// Removes incomplete (`.part`) and `.deleted` snapshots. Call this at startup, before any snapshot is written.
     public func sweep() throws(LogError) {
         guard fileSystem.exists(directory) else { return }
         let directory = directory
@@ -64,7 +61,7 @@ public struct SnapshotStore: Sendable {
             + PathName.padded(Int64(id.epoch.rawValue), width: 10) + suffix
     }
 
-    /// Reads a name; nil if it is no snapshot's.
+    /// Parses a snapshot file name. Returns nil for any other name.
     static func id(_ name: String) -> OffsetAndEpoch? {
         guard name.hasSuffix(suffix) else { return nil }
         let parts = name.dropLast(suffix.count).split(
@@ -75,7 +72,7 @@ public struct SnapshotStore: Sendable {
         return OffsetAndEpoch(offset: Offset(offset), epoch: LeaderEpoch(epoch))
     }
 
-    /// Where a snapshot lies, for words to an operator.
+    /// Returns the path of a snapshot, for use in messages to the operator.
     public func path(_ id: OffsetAndEpoch) -> String { PathName.join(directory, Self.name(id)) }
 
     /// Opens a snapshot for reading; nil if it is not there.
@@ -89,8 +86,7 @@ public struct SnapshotStore: Sendable {
         }
     }
 
-    /// Begins a snapshot, making the directory if need be. An unfinished one of the same name is
-    /// emptied.
+    /// Starts a new snapshot, creating the directory if needed. An incomplete snapshot with the same id is overwritten.
     public func create(_ id: OffsetAndEpoch) throws(LogError) -> SnapshotWriter {
         let path = path(id)
         let directory = directory
@@ -101,7 +97,7 @@ public struct SnapshotStore: Sendable {
         }
     }
 
-    /// Removes snapshots older than `id`. Readers that hold one finish. Answers those that went.
+    /// Removes the snapshots older than `id` and returns their ids. Open readers remain usable.
     @discardableResult
     public func removeAll(before id: OffsetAndEpoch) throws(LogError) -> [OffsetAndEpoch] {
         let gone = try list().filter { $0.offset < id.offset }
@@ -114,16 +110,14 @@ public struct SnapshotStore: Sendable {
 
     // MARK: Vote and epoch
 
-    /// The text of `quorum-state`, nil if there is none. A `.tmp` of an unfinished write does not
-    /// count.
+    /// Returns the contents of `quorum-state`, or nil if it does not exist. A leftover `.tmp` file is ignored.
     public func readQuorumState() throws(LogError) -> SharedBytes? {
         try AtomicFile(
             fileSystem: fileSystem, path: PathName.join(directory, Self.quorumStateName)
         ).read(limit: 1 << 20)
     }
 
-    /// Replaces `quorum-state`; durable when this returns (Raft §5: before the vote leaves the
-    /// machine).
+    /// Replaces `quorum-state` durably. A vote must be persisted before it is sent (Raft §5).
     public func writeQuorumState(_ text: SharedBytes) throws(LogError) {
         let file = AtomicFile(
             fileSystem: fileSystem, path: PathName.join(directory, Self.quorumStateName))

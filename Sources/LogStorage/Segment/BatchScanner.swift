@@ -3,18 +3,17 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// Walks the batches of a segment file, by their headers or whole.
+/// An iterator over the batches of a segment file, which reads either headers or complete batches.
 ///
-/// One window of the file is held at a time. Bytes that are no batch, or a batch that the range
-/// cuts off, end the walk with `fault`; nothing is thrown for them, because a recovery and a reader
-/// answer differently.
+/// The scanner buffers one window of the file at a time. Invalid bytes or a partial batch end the scan and set `fault`.
+/// The scanner does not throw for them, because recovery and reads handle them differently.
 struct BatchScanner {
     let file: any File
-    /// Where the next batch begins.
+    /// The byte position of the next batch.
     private(set) var position: Int
-    /// Where the walk ends: the length of the segment.
+    /// The byte position at which the scan ends, normally the segment size.
     let end: Int
-    /// Why the walk ended before `end`.
+    /// The error that ended the scan before `end`.
     private(set) var fault: RecordBatchError?
 
     private let windowSize: Int
@@ -28,7 +27,7 @@ struct BatchScanner {
         windowSize = max(window, RecordBatchHeader.size)
     }
 
-    /// The header of the next batch, which stays next until `skip`. Nil at the end and at a fault.
+    /// Returns the next batch's header without advancing. Returns nil at the end and after a `fault`.
     mutating func header() throws(LogError) -> RecordBatchHeader? {
         guard position < end, fault == nil else { return nil }
         try load(atLeast: RecordBatchHeader.size)
@@ -44,7 +43,7 @@ struct BatchScanner {
         }
     }
 
-    /// The bytes of the batch that `header` just described.
+    /// Reads the complete batch for the header that `header()` just returned.
     mutating func batch(_ header: RecordBatchHeader) throws(LogError) -> RecordBatchView {
         try load(atLeast: header.sizeInBytes)
         do throws(RecordBatchError) {
@@ -54,10 +53,10 @@ struct BatchScanner {
         }
     }
 
-    /// Goes on to the batch after the one that `header` just described.
+    /// Advances past the batch whose header `header()` just returned.
     mutating func skip(_ header: RecordBatchHeader) { position += header.sizeInBytes }
 
-    /// Fills the window so that it holds `count` bytes from `position`, or all there are.
+    /// Ensures that the window holds `count` bytes from `position`, or all bytes up to `end` if there are fewer.
     private mutating func load(atLeast count: Int) throws(LogError) {
         let needed = min(count, end - position)
         let isInside =

@@ -1,24 +1,22 @@
 internal import Bytes
 internal import Ports
 
-/// The part of an index that lies on the disk: `count` entries of one size, ascending, nothing
-/// between them.
+/// The on-disk part of an index: `count` contiguous, fixed-size entries in ascending order.
 ///
-/// Nothing is mapped. A search looks first into the block where the last one ended, which stays in
-/// memory, and then behind it, since a reader goes on from there; failing that it reads single
-/// entries until the rest fits one block. The file is opened when it is first needed and made when
-/// it is first written.
+/// The file is not memory-mapped. Because reads are mostly sequential, a search first tries the cached block of the
+/// previous search and then the following entries. Otherwise it does a binary search with single-entry reads until the
+/// remaining range fits one block. The file is opened on first use and created on first write.
 struct IndexStore {
-    /// Entries that one read of a search takes.
+    /// The number of entries per block read.
     private static let blockEntries = 512
 
     let fileSystem: any FileSystem
     let path: String
     let entrySize: Int
-    /// Entries on the disk that count.
+    /// The number of valid entries in the file.
     private(set) var count = 0
     private var file: (any File)?
-    /// The entry that the last search answered with.
+    /// The index of the entry that the previous search found.
     private var lastFound = 0
     /// The block of the last search, and the index of its first entry.
     private var block = SharedBytes.empty
@@ -30,8 +28,8 @@ struct IndexStore {
         self.entrySize = entrySize
     }
 
-    /// Takes the file as it is and answers how many entries it has room for. Throws `corruptFile`
-    /// if its size is no multiple of an entry's, `.file(.notFound)` if it is missing.
+    /// Sets `count` from the file size and returns it. Throws `corruptFile` if the size is not a multiple of the entry
+    /// size, or `.file(.notFound)` if the file is missing.
     mutating func load() throws(LogError) -> Int {
         let size = try opened(.readWrite).sizeOnDisk()
         guard size % Int64(entrySize) == 0, size <= Int64(Int32.max) else {
@@ -42,20 +40,20 @@ struct IndexStore {
         return count
     }
 
-    /// The file has `count` entries, as its writer says.
+    /// Sets the entry count of a newly written file without reading the file.
     mutating func adopt(_ count: Int) {
         self.count = count
         block = .empty
     }
 
-    /// Counts only the first `count` entries from now on. The file is cut when it is next written.
+    /// Discards all but the first `count` entries. The file itself is truncated later, by `trim`.
     mutating func keep(_ count: Int) {
         precondition(count <= self.count, "fewer entries than there were")
         self.count = count
         block = .empty
     }
 
-    /// The entries `range`, one after the other.
+    /// Reads the raw bytes of the entries in `range`.
     mutating func read(_ range: Range<Int>) throws(LogError) -> SharedBytes {
         guard !range.isEmpty else { return .empty }
         let file = try opened(.readWrite)
@@ -63,16 +61,16 @@ struct IndexStore {
             at: Int64(range.lowerBound * entrySize), count: range.count * entrySize)
     }
 
-    /// The first index at which `isAfter`, false before and true from there on, is true; `count` if
-    /// nowhere.
+    /// Returns the index of the first entry for which the monotonic predicate `isAfter` is true, or `count` if there is
+    /// none.
     mutating func partitionPoint(
         _ isAfter: (SharedBytes, _ at: Int) -> Bool
     ) throws(LogError) -> Int {
         try search(isAfter).point
     }
 
-    /// The last entry at which `isAfter`, false before and true from there on, is still false: its
-    /// bytes are at `at` of `block`. Nil if it is true from the first on.
+    /// Returns the last entry for which the monotonic predicate `isAfter` is false, as a block and a byte position in
+    /// it. Returns nil if there is none.
     mutating func lastEntry(
         notAfter isAfter: (SharedBytes, _ at: Int) -> Bool
     ) throws(LogError) -> (block: SharedBytes, at: Int)? {
@@ -80,8 +78,8 @@ struct IndexStore {
         return point == 0 ? nil : (block, (point - 1 - start) * entrySize)
     }
 
-    /// Finds the partition point, and a block of entries from `start` on with the one before it, if
-    /// there is one.
+    /// Returns the partition point and a block that contains the entry before it, if any. `start` is the index of the
+    /// block's first entry.
     private mutating func search(
         _ isAfter: (SharedBytes, _ at: Int) -> Bool
     ) throws(LogError) -> (point: Int, block: SharedBytes, start: Int) {
@@ -116,7 +114,7 @@ struct IndexStore {
                 || isAfter(block, block.count - entrySize))
     }
 
-    /// Entries of one block that hold the partition point and the entry before it.
+    /// Narrows the search to a range of at most one block that contains the partition point and the entry before it.
     private mutating func narrowed(
         _ isAfter: (SharedBytes, _ at: Int) -> Bool
     ) throws(LogError) -> Range<Int> {
@@ -129,7 +127,7 @@ struct IndexStore {
         return max(0, low - 1)..<high
     }
 
-    /// Writes `bytes`, whole entries, after those that count.
+    /// Writes `bytes`, which must be complete entries, after the last valid entry.
     mutating func append(_ bytes: SharedBytes) throws(LogError) {
         precondition(bytes.count % entrySize == 0, "whole entries")
         let file = try opened(.create)
@@ -138,8 +136,8 @@ struct IndexStore {
         count += bytes.count / entrySize
     }
 
-    /// Cuts the file to what counts and makes it durable if asked: a stale entry must not come
-    /// back.
+    /// Truncates the file to its valid entries. With `isDurable`, also syncs it so that stale entries cannot reappear
+    /// after a crash.
     mutating func trim(isDurable: Bool) throws(LogError) {
         let file = try opened(.create)
         let size = Int64(count * entrySize)
@@ -149,7 +147,7 @@ struct IndexStore {
         }
     }
 
-    /// The file, made if it is missing, to be synced by a flush.
+    /// Returns the file, opening it with `mode` if it is not open yet.
     mutating func opened(_ mode: OpenMode) throws(LogError) -> any File {
         if let file { return file }
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, mode) }
@@ -157,7 +155,7 @@ struct IndexStore {
         return file
     }
 
-    /// Lets go of the descriptor; the next use opens the file again.
+    /// Releases the file descriptor. The next access reopens the file.
     mutating func release() {
         file = nil
         block = .empty

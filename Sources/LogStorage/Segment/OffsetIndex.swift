@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Model
 
-/// `.index`: for every few KiB of log, where a batch begins.
+/// The `.index` file, which maps offsets to batch positions with one entry per few KiB of log.
 typealias OffsetIndex = SparseIndex<OffsetIndexEntry>
 
 /// A batch's last offset, relative to the segment's base (int32), and its position (int32); both ascend.
@@ -49,8 +49,8 @@ extension SparseIndex<OffsetIndexEntry> {
         try last { $0.position > position }
     }
 
-    /// Notes that a batch ending at `offset` begins at `position`. An entry that does not ascend,
-    /// or does not fit its fields, is left out: an index may be sparse.
+    /// Adds an entry for the batch at `position` whose last offset is `offset`. An entry that does not ascend or
+    /// overflows its fields is skipped, which is safe because the index is sparse.
     mutating func append(offset: Offset, position: Int) {
         guard offset - baseOffset <= Int64(Int32.max), position <= Int(Int32.max) else { return }
         if let last, offset <= last.offset || position <= last.position { return }

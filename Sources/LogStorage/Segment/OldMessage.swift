@@ -2,14 +2,14 @@ internal import Bytes
 internal import Model
 internal import Ports
 
-/// A message of format 0 or 1, as Kafka wrote them before 0.11: offset, size, CRC, magic, attributes, in format 1 a
-/// time, then key and value with their lengths. It is known so that it is not taken for damage.
+/// A detector for message formats v0 and v1, which Kafka wrote before 0.11, so that they are not treated as corruption.
+/// The layout is offset, size, CRC, magic, attributes, timestamp (v1 only), and length-prefixed key and value.
 enum OldMessage {
     private static let sizeEnd = 12
     private static let magic = 16
     private static let attributesEnd = 18
 
-    /// Throws `oldFormat` if such a message begins at `position`.
+    /// Throws `oldFormat` if a v0 or v1 message starts at `position`.
     static func refuse(in file: any File, at position: Int) throws(LogError) {
         let head = try onDisk { () throws(FileError) in
             try file.read(at: Int64(position), count: attributesEnd + 12)
@@ -18,7 +18,7 @@ enum OldMessage {
         let magic: Int8 = head.integer(at: Self.magic)
         let keyStart = attributesEnd + (magic == 1 ? 8 : 0)
         guard magic == 0 || magic == 1, head.count >= keyStart + 4 else { return }
-        // Its size must be that of its parts: zeros at the end of a file have magic 0, too.
+        // The size must also match the field lengths, because zeros at the end of a file read as magic 0 too.
         let size: Int32 = head.integer(at: 8)
         let keyCount: Int32 = head.integer(at: keyStart)
         let valueStart = keyStart + 4 + Int(max(keyCount, 0))

@@ -1,9 +1,9 @@
 internal import Model
 
-/// Where the newest batches of a segment begin and end: offset to position, without the index.
+/// A ring buffer that maps the offsets of a segment's latest batch boundaries to byte positions.
 ///
-/// Readers at the tail, followers above all, ask for exactly these offsets, and high watermarks are
-/// among them. A ring of the newest; both columns ascend.
+/// It avoids index lookups for fetches at the log end, mainly from followers, and for the high watermark. Both offsets
+/// and positions ascend.
 struct RecentBoundaries {
     private struct Boundary {
         let offset: Offset
@@ -11,10 +11,10 @@ struct RecentBoundaries {
     }
 
     private var ring: [Boundary] = []
-    /// Where the oldest lies once the ring is full.
+    /// The index of the oldest entry once the ring is full.
     private var head = 0
 
-    /// Notes that what comes at `offset` or later begins at `position`.
+    /// Records that the batches at or above `offset` start at `position`.
     mutating func note(_ offset: Offset, at position: Int) {
         let boundary = Boundary(offset: offset, position: position)
         if ring.count < LogLimit.recentBoundaries {
@@ -25,7 +25,7 @@ struct RecentBoundaries {
         }
     }
 
-    /// The position noted for exactly `offset`.
+    /// Returns the cached position for exactly `offset`, or nil.
     func position(of offset: Offset) -> Int? {
         var low = 0
         var high = ring.count
@@ -44,7 +44,7 @@ struct RecentBoundaries {
     }
 }
 
-/// Where readers stopped, so that the next read of the same reader begins there without the index.
+/// A cache of the positions at which recent reads ended, so that sequential reads need no index lookup.
 struct ReadHints {
     private struct Hint {
         /// The first batch whose last offset is at or above any of these offsets …

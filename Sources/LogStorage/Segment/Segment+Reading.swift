@@ -13,13 +13,14 @@ extension Segment {
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
         let start = try offsetIndex.floor(offset: offset)?.position ?? 0
         if start >= 0, start < size, let found = try walk(from: start, to: offset) { return found }
-        // The index led astray: it was written by somebody else, or lost a write. The log itself is
-        // right.
+        // The index entry is wrong (written by another program, or a write was lost). The log file is authoritative, so
+        // scan it from the start.
         guard start != 0, let found = try walk(from: 0, to: offset) else { return size }
         return found
     }
 
-    /// Where a batch begins that lies at least `distance` before `stop`, and not needlessly far; 0 if none does.
+    /// Returns the position of a batch at least `distance` bytes before `stop`, but not much further, or 0 if none
+    /// exists.
     func position(_ distance: Int, before stop: Int) throws(LogError) -> Int {
         guard distance < stop else { return 0 }
         var step: Int64 = 64
@@ -31,8 +32,8 @@ extension Segment {
         return found
     }
 
-    /// Walks from `start` to the first batch that reaches `offset`. Nil if `start` is no batch, or
-    /// lies behind `offset`'s batch.
+    /// Scans from `start` to the first batch whose last offset is at or above `offset`. Returns nil if `start` is not a
+    /// batch boundary or lies beyond that batch.
     private func walk(from start: Int, to offset: Offset) throws(LogError) -> Int? {
         var scanner = BatchScanner(
             try file(), from: start, to: size, window: LogLimit.headerWindow)
@@ -44,15 +45,15 @@ extension Segment {
             scanner.skip(header)
         }
         guard let fault = scanner.fault else { return size }
-        // What is damaged begins there: what lies before it can be read.
+        // The corruption starts exactly at `offset`, so the batches before it remain readable.
         if reached == offset { return scanner.position }
         if start == 0 { throw .corruptBatch(fault) }
         return nil
     }
 
-    /// The largest whole number of batches between `start` and `end` that fits `limit` bytes, as
-    /// the position where it ends; with `minOneBatch` the first batch counts whatever its size
-    /// (KIP-74). Short of `end` it is said which offset comes next.
+    /// Returns the end position of the batches between `start` and `end` that fit into `limit` bytes. With
+    /// `minOneBatch`, the first batch is included regardless of its size (KIP-74). If the limit applied, `next` is the
+    /// offset of the first excluded batch.
     func cut(
         from start: Int, to end: Int, limit: Int, minOneBatch: Bool
     ) throws(LogError) -> (position: Int, next: Offset?) {
@@ -89,7 +90,7 @@ extension Segment {
         return try scanner.header()
     }
 
-    /// The time that `segment.ms` counts from: that of the first batch.
+    /// Returns the timestamp from which `segment.ms` is measured: the first batch's maximum timestamp, if it has one.
     func rollingTimestamp() throws(LogError) -> Timestamp? {
         if firstTimestamp == nil, size > 0 { firstTimestamp = try header(at: 0)?.maxTimestamp }
         guard let firstTimestamp, firstTimestamp >= Timestamp(0) else { return nil }

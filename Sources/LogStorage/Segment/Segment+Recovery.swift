@@ -3,19 +3,20 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// Opening a segment's files: trusted, or checked batch by batch.
+/// Opening a segment's files, either without verification or with batch-by-batch recovery.
 extension Segment {
-    /// What a check found.
+    /// The result of verifying a segment.
     struct Checked {
-        /// Bytes to be cut off at the end, and why the first of them is no batch.
+        /// The number of invalid bytes to truncate at the end. `fault` is the reason why they are invalid.
         let cutOff: Int
         let fault: RecordBatchError?
     }
 
-    /// Opens a sealed segment that was durable: the file is taken at its word, indexes are looked
-    /// at and rebuilt if they are missing or damaged.
+    /// Opens a sealed, durable segment without verifying its batches. Missing or corrupt offset and time indexes are
+    /// rebuilt.
     ///
-    /// False if its transaction index is damaged, which only a check of the batches can mend.
+    /// Returns false if the transaction index is corrupt, because rebuilding it requires a full recovery of the
+    /// segment.
     func openSealed(
         nextOffset: Offset, _ settings: LogConfiguration
     ) throws(LogError) -> Bool {
@@ -45,9 +46,9 @@ extension Segment {
         }
     }
 
-    /// The log may have been cut and gone on in the next segment while the cut itself was lost with
-    /// the power: batches at or above the next segment's base are of that other past. They follow one that ends at that
-    /// base; behind another a batch tells a wrong offset, and the scrubber is to find it.
+    /// Removes stale batches at or above `end`, the next segment's base offset. They remain if the log was truncated
+    /// and rolled, and a power failure then lost the truncation. Stale batches always follow a batch that ends exactly
+    /// at `end`. In any other case an offset is corrupt, which is left for the scrubber to detect.
     private func cutStaleTail(at end: Offset) throws(LogError) {
         var scanner = BatchScanner(
             try file(), from: offsetIndex.last?.position ?? 0, to: size,
@@ -63,8 +64,7 @@ extension Segment {
         size = scanner.position
     }
 
-    /// Opens the last segment after a clean stop. False if it is not as a clean stop leaves it:
-    /// check it then.
+    /// Opens the active segment after a clean shutdown. Returns false if its files are inconsistent and need recovery.
     func openLast() throws(LogError) -> Bool {
         let file = try file()
         size = try fileSize(file)
@@ -81,8 +81,8 @@ extension Segment {
         return true
     }
 
-    /// Learns the largest timestamp and the next offset from the indexes and the headers after
-    /// their last entry. False if those are not batches up to `size`.
+    /// Restores the largest timestamp and the next offset from the indexes and the batch headers after the last index
+    /// entry. Returns false if those headers are not valid up to `size`.
     @discardableResult
     func measureTail() throws(LogError) -> Bool {
         try loadLargestTimestamp()
@@ -99,8 +99,8 @@ extension Segment {
         return scanner.fault == nil
     }
 
-    /// Checks every batch from where `resume` stopped up to the first that is none, where the caller cuts the
-    /// file, and rebuilds the indexes for what was checked. `visit` is shown each good batch.
+    /// Verifies batches from the position set by `resume` up to the first invalid one, and rebuilds their index
+    /// entries. Calls `visit` for each valid batch. The caller truncates the invalid remainder.
     func check(
         upTo fileSize: Int, _ settings: LogConfiguration, visit: (RecordBatchHeader) -> Void
     ) throws(LogError) -> Checked {
@@ -111,7 +111,7 @@ extension Segment {
         var fault: RecordBatchError?
         var epoch = LeaderEpoch.none
         while let header = try scanner.header() {
-            // A lower epoch is the remains of a longer log, of which a cut was lost with the power.
+            // A batch with a lower epoch is stale data from a truncation that was lost in a power failure.
             guard header.baseOffset >= nextOffset, fits(header),
                 header.partitionLeaderEpoch >= epoch,
                 header.baseOffset == nextOffset || !settings.isOnlyCopy
@@ -135,7 +135,8 @@ extension Segment {
         return Checked(cutOff: cutOff, fault: fault ?? scanner.fault)
     }
 
-    /// Keeps the corrupt batch at which `check` stopped, if all of it lies below `synced` and so cannot be a torn write.
+    /// Keeps the corrupt batch at which `check` stopped, if all of it lies below `synced` and so cannot be a torn
+    /// write.
     ///
     /// The batch's own last offset is not trusted. Its end is the base offset of the following batch or segment. If
     /// nothing readable follows, the batch must be the last one below `synced`.
@@ -166,10 +167,10 @@ extension Segment {
         return damaged
     }
 
-    /// Sets everything to the last indexed batch at or below `offset` that the log bears out, so
-    /// that a check can begin there; to the start if there is none.
+    /// Rewinds the segment to the last index entry at or below `offset` that matches the log file, or to the start if
+    /// there is none, so that `check` can start there.
     ///
-    /// Answers the length of the file, for `check`.
+    /// Returns the file size, to be passed to `check`.
     func resume(at offset: Offset) throws(LogError) -> Int {
         let fileSize = try fileSize(file())
         size = fileSize
@@ -181,8 +182,8 @@ extension Segment {
         do throws(LogError) {
             try offsetIndex.loadChecked()
             try timeIndex.loadChecked()
-            // The two files reach the disk one by one. Up to the last time entry both are known to
-            // be whole.
+            // The two index files reach the disk independently. Both are known to be complete only up to the last time
+            // index entry.
             let limit = min(offset, timeIndex.last?.offset ?? .none)
             if let entry = try offsetIndex.floor(offset: limit), entry.position < fileSize,
                 let header = try header(at: entry.position), header.lastOffset == entry.offset,
@@ -207,7 +208,7 @@ extension Segment {
         return fileSize
     }
 
-    /// Builds both indexes anew from the batches' headers, and writes them.
+    /// Rebuilds the offset and time indexes from the batch headers, and writes them.
     private func rebuildIndexes(below limit: Offset, _ interval: Int) throws(LogError) {
         let end = size
         try offsetIndex.removeAll()
@@ -238,13 +239,13 @@ extension Segment {
         Int(try file.sizeOnDisk())
     }
 
-    /// The largest timestamp is the time index's last.
+    /// Restores the largest timestamp from the last time index entry.
     private func loadLargestTimestamp() throws(LogError) {
         maxTimestamp = timeIndex.last?.timestamp ?? .none
         offsetOfMaxTimestamp = timeIndex.last?.offset ?? baseOffset
     }
 
-    /// Whether an index can be rebuilt and the matter be forgotten.
+    /// Returns true if the error means a corrupt or missing index, which rebuilding the index resolves.
     static func isIndexFault(_ error: LogError) -> Bool {
         switch error {
         case .corruptFile: true

@@ -3,23 +3,25 @@ internal import Model
 internal import Ports
 internal import Records
 
-/// One stretch of a log: a `.log` file of batches and the indexes that lead into it.
+/// A log segment: a `.log` file of record batches with its indexes (Kafka's `LogSegment`).
 ///
-/// A segment is *open* while it is the last of its log and appended to, then *sealed* for good;
-/// recovery and truncation may open it again. Its files come to be with its first batch (or
-/// `create`), so that a log nobody writes to costs nothing on the disk.
+/// A segment is *active* while it is the last one of its log, and *sealed* after the log rolls. Recovery and truncation
+/// can make it active again. Its files are created by the first append (or `create`), so an unused log takes no disk
+/// space.
 ///
-/// Invariants. `size` is the length that counts: bytes of the file beyond it are remains of a
-/// failed write and are cut before the next one. Index entries point at batches below `size`.
-/// Offsets of batches lie in `baseOffset ..< nextOffset` and fit 31 bits above the base.
+/// Invariants:
+///
+/// - `size` is the valid length. Bytes beyond it remain from a failed write and are truncated before the next write.
+/// - Index entries point to batches below `size`.
+/// - Batch offsets are in `baseOffset ..< nextOffset`, and fit 31 bits relative to `baseOffset`.
 final class Segment {
     let baseOffset: Offset
     let directory: String
     let fileSystem: any FileSystem
 
-    /// Bytes of whole batches.
+    /// The size in bytes of the valid batches in the file.
     var size = 0
-    /// The offset after the last batch; in a sealed segment the base of the next.
+    /// The offset after the last batch. For a sealed segment, the base offset of the next segment.
     var nextOffset: Offset
     /// Largest timestamp of a batch, -1 in an empty segment, and the last offset of that batch.
     var maxTimestamp = Timestamp.none
@@ -30,7 +32,7 @@ final class Segment {
     var transactionIndex: TransactionIndex
     var bytesSinceIndexEntry = 0
 
-    /// When the segment was made or opened, for rolling where records carry no time.
+    /// The time at which the segment was created or opened. Time-based rolling uses it if records have no timestamps.
     let createdAt: Timestamp
     /// The largest timestamp of the first batch, once known.
     var firstTimestamp: Timestamp?
@@ -45,11 +47,11 @@ final class Segment {
     private var reserved = 0
     /// The last attempt to write index entries failed.
     private(set) var isIndexUnwritable = false
-    /// A failed write left bytes beyond `size`.
+    /// True if a failed write left bytes beyond `size`.
     private var isTailDamaged = false
 
-    /// A segment that is not on the disk yet, or with `isOnDisk` one whose files are read by
-    /// `open…`.
+    /// Creates the in-memory segment without any I/O. With `isOnDisk`, the caller then loads the existing files with
+    /// `openSealed`, `openLast` or `resume`.
     init(
         at baseOffset: Offset, in directory: String, on fileSystem: any FileSystem,
         isOnDisk: Bool, hasTransactionIndex: Bool = false, now: Timestamp
@@ -86,10 +88,10 @@ final class Segment {
         return file
     }
 
-    /// The `.log` file if it is open: unsynced bytes were written through it.
+    /// The `.log` file if it is open. Any unsynced bytes were written through this descriptor.
     var openLogFile: (any File)? { openFile }
 
-    /// Makes the `.log` file. The directory must exist, and is to be synced by the caller.
+    /// Creates the `.log` file. The directory must exist, and the caller must sync it.
     func create() throws(LogError) {
         guard !isOnDisk else { return }
         let path = path(.log)
@@ -99,7 +101,7 @@ final class Segment {
         isOnDisk = true
     }
 
-    /// A sealed segment whose files were just written, as their writer describes them.
+    /// Creates a sealed segment for newly written files from the metadata that their writer collected.
     convenience init(
         _ facts: SealedFacts, in directory: String, on fileSystem: any FileSystem, now: Timestamp
     ) {
@@ -117,9 +119,8 @@ final class Segment {
 
     // MARK: Appending
 
-    /// Writes `parts`, the bytes of `batches` in order, and leads the indexes on. The caller has
-    /// checked offsets and room. If the write fails nothing changes, and what was written is cut
-    /// off.
+    /// Writes `parts`, the bytes of `batches` in order, and updates the indexes. The caller must have checked the
+    /// offsets and the size limit. If the write fails, partial data is truncated and the segment is unchanged.
     func append(
         _ parts: [SharedBytes], _ batches: ArraySlice<RecordBatchHeader>,
         settings: LogConfiguration
@@ -141,8 +142,7 @@ final class Segment {
         for batch in batches { account(for: batch, settings.indexIntervalBytes) }
     }
 
-    /// Cuts off what a failed write may have left. If that fails too, the next append tries again
-    /// and reports it.
+    /// Truncates the partial data of a failed write. If that fails too, the next append retries and reports the error.
     private func undoWrite(_ file: any File) {
         do throws(FileError) {
             try file.truncate(to: Int64(size))
@@ -152,7 +152,7 @@ final class Segment {
         }
     }
 
-    /// Cuts off what a failed write left, before another byte is written.
+    /// Retries truncating the partial data of a failed write. Throws `damagedTail` if that fails.
     private func repairTail(_ file: any File) throws(LogError) {
         do throws(FileError) {
             try file.truncate(to: Int64(size))
@@ -162,7 +162,7 @@ final class Segment {
         }
     }
 
-    /// Notes a batch that lies at `size`: indexes, largest timestamp, size.
+    /// Updates the indexes, the largest timestamp and the size for a batch located at position `size`.
     func account(for batch: RecordBatchHeader, _ indexIntervalBytes: Int) {
         precondition(batch.baseOffset >= nextOffset, "offsets of a segment ascend")
         precondition(batch.lastOffset - baseOffset <= Int64(Int32.max), "offsets fit the index")
@@ -186,8 +186,7 @@ final class Segment {
         offsetOfMaxTimestamp = batch.lastOffset
     }
 
-    /// Asks the disk for blocks ahead of the writer. A disk that cannot do it, or is nearly full,
-    /// is no error: the write itself will tell.
+    /// Preallocates disk blocks ahead of appends. Failures are ignored, because the write itself reports a full disk.
     private func reserve(_ file: any File, upTo end: Int, _ settings: LogConfiguration) {
         guard end > reserved, settings.preallocates || end >= LogLimit.reserveFrom else { return }
         let step = settings.preallocates ? settings.segmentBytes : min(end, LogLimit.reserveStepMax)
@@ -200,11 +199,10 @@ final class Segment {
         }
     }
 
-    // MARK: The end of its life as the last one
+    // MARK: Sealing and releasing
 
-    /// Closes the indexes with an entry for the largest timestamp, writes everything and gives up
-    /// reserved blocks. Gives back the files that a flush must sync before the segment can be
-    /// trusted.
+    /// Adds a final time index entry for the largest timestamp, writes the indexes and frees preallocated blocks.
+    /// Returns the files to sync before the segment can be opened without recovery.
     func seal() throws(LogError) -> [any File] {
         guard isOnDisk else { return [] }
         let file = try file()
@@ -221,9 +219,9 @@ final class Segment {
         return files
     }
 
-    /// Writes the index entries that wait in memory, once there are many. The batches they point at
-    /// are written, so a failure must not fail the append: the entries stay in memory, where they
-    /// are found too, and the next append tries again. Closing the segment reports it.
+    /// Writes the buffered index entries once enough have accumulated. A failure must not fail the append, whose
+    /// batches are already written. The entries then stay in memory, where lookups still find them, and the next append
+    /// retries. `seal` reports a persistent failure.
     func writeIndexes() {
         guard offsetIndex.pendingCount >= LogLimit.pendingIndexEntries else { return }
         do throws(LogError) {
@@ -235,29 +233,29 @@ final class Segment {
         }
     }
 
-    /// Writes what a recovery below the next recovery point relies on. Gives back the files to
-    /// sync.
+    /// Writes the index entries that recovery needs once the recovery point advances. Returns the files to sync.
     func writeForCheckpoint() throws(LogError) -> [any File] {
         guard isOnDisk else { return [] }
         var files: [any File] = []
         if let file = try transactionIndex.write() { files.append(file) }
         if let first = offsetIndex.firstPending, size - first.position >= LogLimit.snapshotInterval
         {
-            // The next check begins at an entry of the files; a little log is read faster than they are synced.
+            // Recovery starts at an index entry on disk. For a short tail, rescanning is cheaper than syncing the
+            // indexes.
             files.append(try offsetIndex.writeForSync())
             files.append(try timeIndex.writeForSync())
         }
         return files
     }
 
-    /// Lets go of all descriptors. Readers that still send from the file keep it open until they
-    /// are done.
+    /// Releases all file descriptors. Responses that are still being sent from the file keep it open.
     func release() {
         openFile = nil
         releaseIndexes()
     }
 
-    /// For who goes through all segments: one that was closed before `body` is closed after it.
+    /// Runs `body`, then releases the files if they were closed before. A pass over all segments uses this to avoid
+    /// accumulating file descriptors.
     func visit<Found>(_ body: () throws(LogError) -> Found) throws(LogError) -> Found {
         let wasClosed = openFile == nil
         defer { if wasClosed { release() } }
@@ -270,10 +268,10 @@ final class Segment {
         transactionIndex.release()
     }
 
-    /// Names of the files that may exist, for renaming or removing them.
+    /// The kinds of file that the segment may have, for renaming or removal.
     var fileKinds: [SegmentFileKind] { [.log, .offsetIndex, .timeIndex, .transactionIndex] }
 
-    /// Cuts the `.log` file to `size` bytes.
+    /// Truncates the `.log` file to `size` bytes.
     func truncateFile(to size: Int) throws(LogError) {
         let file = try file()
         try onDisk { () throws(FileError) in try file.truncate(to: Int64(size)) }

@@ -1,6 +1,6 @@
 public import Model
 
-/// The files of a segment, all named by its base offset in twenty digits.
+/// The kinds of segment file. The raw value is the suffix that follows the 20-digit base offset.
 public enum SegmentFileKind: String, Sendable, CaseIterable {
     case log = ".log"
     case offsetIndex = ".index"
@@ -22,7 +22,7 @@ public struct SegmentFileName: Hashable, Sendable, CustomStringConvertible {
         self.kind = kind
     }
 
-    /// Reads a name; nil if it is none of a segment's.
+    /// Parses a file name. Returns nil if it is not a segment file name.
     public init?(_ name: String) {
         guard name.utf8.count > Self.digitCount else { return nil }
         let dot = name.utf8.index(name.startIndex, offsetBy: Self.digitCount)
@@ -38,7 +38,7 @@ public struct SegmentFileName: Hashable, Sendable, CustomStringConvertible {
         Self.stem(at: offset) + kind.rawValue
     }
 
-    /// What the names of all files of a segment begin with.
+    /// Returns the zero-padded offset with which all file names of a segment start.
     static func stem(at offset: Offset) -> String {
         PathName.padded(offset.rawValue, width: digitCount)
     }

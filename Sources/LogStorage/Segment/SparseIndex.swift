@@ -2,28 +2,28 @@ internal import Bytes
 internal import Model
 internal import Ports
 
-/// What an index of a segment says of one batch in every few KiB of log.
+/// An entry of a sparse segment index, which describes one batch per few KiB of log.
 protocol IndexEntry: Hashable, Sendable {
-    /// Bytes in the file.
+    /// The encoded size in bytes.
     static var size: Int { get }
     var offset: Offset { get }
 
-    /// Decodes the entry at a place of a block. Offsets in the file are relative to the segment's base.
+    /// Decodes the entry at byte position `at`. Offsets in the file are relative to the segment's base offset.
     init(_ bytes: SharedBytes, at: Int, base: Offset)
     func encode(to writer: inout ByteWriter, base: Offset)
 
-    /// Room that was reserved and not used reads as an entry of zeros.
+    /// Returns true for an all-zero entry, which is unused preallocated space.
     func isPadding(after base: Offset) -> Bool
-    /// Whether it can be the last of a file that nobody had to mend.
+    /// Returns true if this entry is plausible as the last one of a cleanly closed index file.
     func isPlausibleEnd(after base: Offset) -> Bool
-    /// Whether it may stand behind `previous`, or first if that is nil.
+    /// Returns true if this entry may follow `previous`, or may be the first entry if `previous` is nil.
     func ascends(from previous: Self?, base: Offset) -> Bool
 }
 
-/// An index of a segment: entries that ascend.
+/// A sparse segment index with ascending entries. `OffsetIndex` and `TimeIndex` are its specializations.
 ///
-/// The newest wait in memory and go to the file in blocks, so that an append costs no write of its own and memory does
-/// not grow with the segment. `OffsetIndex` and `TimeIndex` are its two kinds.
+/// New entries are buffered in memory and written in blocks, so that an append needs no index write and memory use does
+/// not grow with the segment.
 struct SparseIndex<Element: IndexEntry> {
     typealias Entry = Element
 
@@ -42,12 +42,12 @@ struct SparseIndex<Element: IndexEntry> {
 
     var count: Int { store.count + pending.count }
     var pendingCount: Int { pending.count }
-    /// The oldest entry that is in no file yet.
+    /// The oldest entry that has not been written to the file.
     var firstPending: Element? { pending.first }
 
     // MARK: Reading
 
-    /// The last entry of which `isAfter`, false before and true from there on, is false.
+    /// Returns the last entry for which the monotonic predicate `isAfter` is false.
     mutating func last(notAfter isAfter: (Element) -> Bool) throws(LogError) -> Element? {
         guard let last else { return nil }
         if !isAfter(last) { return last }
@@ -66,13 +66,13 @@ struct SparseIndex<Element: IndexEntry> {
 
     // MARK: Writing
 
-    /// Notes an entry above the last one.
+    /// Buffers an entry, which must be greater than the last one.
     mutating func append(_ entry: Element) {
         pending.append(entry)
         last = entry
     }
 
-    /// Writes what waits in memory.
+    /// Writes the buffered entries to the file.
     mutating func write() throws(LogError) {
         guard !pending.isEmpty else { return }
         var writer = ByteWriter(capacity: pending.count * Element.size)
@@ -81,14 +81,14 @@ struct SparseIndex<Element: IndexEntry> {
         pending.removeAll(keepingCapacity: true)
     }
 
-    /// Writes what waits in memory, and lets go of the file: gives it back to be synced.
+    /// Writes the buffered entries and returns the file for the caller to sync. The index releases its own reference.
     mutating func writeForSync() throws(LogError) -> any File {
         try write()
         defer { store.release() }
         return try store.opened(.create)
     }
 
-    /// Writes everything and cuts the file to it: the segment was closed.
+    /// Writes all entries and trims the file when the segment is sealed. Returns the file for the caller to sync.
     mutating func seal() throws(LogError) -> any File {
         try write()
         try store.trim(isDurable: false)
@@ -96,7 +96,7 @@ struct SparseIndex<Element: IndexEntry> {
         return try store.opened(.create)
     }
 
-    /// Forgets entries at or above `offset`, durably where they had reached the file.
+    /// Removes the entries at or above `offset`. If any were in the file, the file is truncated and synced.
     mutating func truncate(to offset: Offset) throws(LogError) {
         while let entry = pending.last, entry.offset >= offset { pending.removeLast() }
         if pending.isEmpty {
@@ -116,8 +116,7 @@ struct SparseIndex<Element: IndexEntry> {
         }
     }
 
-    /// Forgets everything, to be rebuilt from the log; durably, so that nothing of it comes back
-    /// behind new entries.
+    /// Removes all entries before a rebuild. The file is synced so that stale entries cannot reappear after new ones.
     mutating func removeAll() throws(LogError) {
         pending = []
         last = nil
@@ -126,27 +125,26 @@ struct SparseIndex<Element: IndexEntry> {
         try store.trim(isDurable: true)
     }
 
-    /// Takes a file that was just written at the word of its writer.
+    /// Sets the entry count and the last entry of a newly written file without reading the file.
     mutating func adopt(count: Int, last: Element?) {
         store.adopt(count)
         self.last = last
     }
 
-    /// Lets go of the file's descriptor.
+    /// Releases the file descriptor.
     mutating func release() { store.release() }
 
     // MARK: Opening
 
-    /// All entries of the file, as they are there. Throws `corruptFile` or `.file`.
+    /// Reads all entries in the file without validating them. Throws `corruptFile` or `.file`.
     mutating func entriesOnDisk() throws(LogError) -> [Element] {
         let room = try store.load()
         let bytes = try store.read(0..<room)
         return (0..<room).map { Element(bytes, at: $0 * Element.size, base: baseOffset) }
     }
 
-    /// Takes the file as it is. Only its size and its last entry are looked at: for closed
-    /// segments. A tail of zeros, which Kafka leaves when it is killed, does not count. Throws
-    /// `corruptFile` or `.file`.
+    /// Loads the index of a sealed segment, checking only the file size and the last entry. Trailing zeros, which a
+    /// killed Kafka broker leaves, are ignored. Throws `corruptFile` or `.file`.
     mutating func load() throws(LogError) {
         let room = try store.load()
         let newest = try entry(before: room)
@@ -154,8 +152,7 @@ struct SparseIndex<Element: IndexEntry> {
         last = newest
     }
 
-    /// The same with every entry checked to ascend: for segments that were open when the process
-    /// died.
+    /// Like `load`, but verifies that all entries ascend. Used for segments that were active when the process stopped.
     mutating func loadChecked() throws(LogError) {
         let room = try store.load()
         let bytes = try store.read(0..<room)
@@ -177,7 +174,7 @@ struct SparseIndex<Element: IndexEntry> {
 }
 
 extension SharedBytes {
-    /// Whether nothing but zeros follows from `start` on.
+    /// Returns true if all bytes from `start` to the end are zero.
     func isZero(from start: Int) -> Bool {
         var index = start
         while index + 8 <= count {

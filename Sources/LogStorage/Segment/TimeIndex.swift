@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Model
 
-/// `.timeindex`: no record up to and including an entry's offset has a timestamp above the entry's.
+/// The `.timeindex` file. No record at or below an entry's offset has a timestamp greater than the entry's.
 typealias TimeIndex = SparseIndex<TimeIndexEntry>
 
 /// A timestamp (int64) and an offset relative to the segment's base (int32); both ascend.
@@ -38,8 +38,8 @@ struct TimeIndexEntry: IndexEntry {
 }
 
 extension SparseIndex<TimeIndexEntry> {
-    /// Whether another entry would exceed `segment.index.bytes`. One place is kept for the entry
-    /// that closes the segment.
+    /// Whether another entry would exceed `segment.index.bytes`. One slot is reserved for the final entry that sealing
+    /// the segment adds.
     func isFull(limit: Int) -> Bool { count >= limit / Self.entrySize - 1 }
 
     /// The last entry at or below `timestamp`.
@@ -47,8 +47,7 @@ extension SparseIndex<TimeIndexEntry> {
         try last { $0.timestamp > timestamp }
     }
 
-    /// Notes the largest timestamp so far and its offset. One that is not above the last entry's
-    /// says nothing new and is left out.
+    /// Adds an entry for the largest timestamp so far and its offset, unless the timestamp has not increased.
     mutating func append(_ timestamp: Timestamp, offset: Offset) {
         guard timestamp > Timestamp(0) else { return }
         guard offset - baseOffset <= Int64(Int32.max), offset >= baseOffset else { return }

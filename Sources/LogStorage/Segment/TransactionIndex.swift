@@ -3,15 +3,13 @@ internal import Model
 internal import Ports
 internal import ProducerState
 
-/// `.txnindex`: the aborted transactions whose markers lie in a segment, by the offset of the
-/// marker.
+/// The `.txnindex` file: the aborted transactions whose markers are in a segment, ordered by marker offset.
 ///
-/// It is small and held in memory once it was needed. What is new is written with the next
-/// checkpoint or when the segment is sealed; after a crash the log itself, which has the markers,
-/// tells it again.
+/// The index is small and stays in memory after its first use. New entries are written at the next checkpoint or when
+/// the segment is sealed. After a crash, recovery rebuilds them from the markers in the log.
 struct TransactionIndex {
     private var store: IndexStore
-    /// The entries, nil until they were read; those beyond the store's count are not written yet.
+    /// The entries, or nil until they are loaded. Those beyond `store.count` have not been written yet.
     private var entries: [AbortedTransaction]?
 
     /// With `isNew` there is no file to read.
@@ -21,8 +19,8 @@ struct TransactionIndex {
         entries = isNew ? [] : nil
     }
 
-    /// Reads the file, so that a damaged one is found at the start and an append needs nothing of
-    /// the disk. The markers of its transactions lie in `range`.
+    /// Loads the file, so that corruption is detected at startup and appends need no disk read. Throws `corruptFile` if
+    /// a marker offset is outside `range`.
     mutating func preload(for range: Range<Offset>) throws(LogError) {
         let isAstray = try all().contains {
             !range.contains($0.lastOffset) || $0.lastStableOffset > $0.lastOffset.next
@@ -32,22 +30,22 @@ struct TransactionIndex {
         throw .corruptFile(path: store.path, reason: "entries of other offsets")
     }
 
-    /// All entries, for a compaction.
+    /// Returns all entries, loading the file if needed.
     mutating func transactions() throws(LogError) -> [AbortedTransaction] { try all() }
 
-    /// Takes a file that was just written at the word of its writer.
+    /// Sets the entries of a newly written file without reading the file.
     mutating func adopt(_ transactions: [AbortedTransaction]) {
         entries = transactions
         store.adopt(transactions.count)
     }
 
-    /// Notes a transaction. One whose marker is not above the last one's is known.
+    /// Adds an aborted transaction. It is ignored as a duplicate if its marker offset is not above the last entry's.
     mutating func append(_ transaction: AbortedTransaction) throws(LogError) {
         if let last = try all().last, transaction.lastOffset <= last.lastOffset { return }
         entries?.append(transaction)
     }
 
-    /// Writes what is new. Gives back the file, to be synced, if there was anything.
+    /// Writes the new entries. Returns the file for the caller to sync, or nil if there were none.
     mutating func write() throws(LogError) -> (any File)? {
         guard let entries, entries.count > store.count else { return nil }
         var writer = ByteWriter(capacity: entries.count * AbortedTransaction.size)
@@ -56,8 +54,8 @@ struct TransactionIndex {
         return try store.opened(.create)
     }
 
-    /// The transactions that matter to a read of `from..<end`, added to `found`. True if no later
-    /// segment can hold more of them.
+    /// Appends the aborted transactions that overlap `from..<end` to `found`. Returns true if later segments cannot
+    /// contain any more.
     mutating func collect(
         from: Offset, to end: Offset, into found: inout [AbortedTransaction]
     ) throws(LogError) -> Bool {
@@ -70,8 +68,8 @@ struct TransactionIndex {
         return false
     }
 
-    /// Forgets transactions whose marker is at or above `offset`, durably where they had reached
-    /// the file.
+    /// Removes the entries whose marker is at or above `offset`. If any were in the file, the file is truncated and
+    /// synced.
     mutating func truncate(to offset: Offset) throws(LogError) {
         let kept = try all().prefix { $0.lastOffset < offset }.count
         entries?.removeSubrange(kept...)
@@ -80,7 +78,7 @@ struct TransactionIndex {
         try store.trim(isDurable: true)
     }
 
-    /// Forgets everything, to be told again by the log. A file that is there is emptied.
+    /// Removes all entries before a rebuild from the log, and empties the file if it exists.
     mutating func removeAllOnDisk() throws(LogError) {
         let mayHaveFile = entries == nil || store.count > 0
         entries = []
@@ -88,10 +86,10 @@ struct TransactionIndex {
         if mayHaveFile { try store.trim(isDurable: true) }
     }
 
-    /// Lets go of the file's descriptor.
+    /// Releases the file descriptor.
     mutating func release() { store.release() }
 
-    /// All entries. A damaged file throws `corruptFile`; a missing one holds none.
+    /// Returns all entries, or none if the file is missing. Throws `corruptFile` if it is corrupt.
     private mutating func all() throws(LogError) -> [AbortedTransaction] {
         if let entries { return entries }
         let read = try load()

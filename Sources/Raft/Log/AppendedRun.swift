@@ -1,13 +1,13 @@
 public import Model
 
-/// What the driver tells after it wrote batches: everything the mind must know about them.
+/// A summary of consecutive batches that the driver has appended to the log, as reported to the state machine.
 public struct AppendedRun: Equatable, Sendable {
     public let base: Offset
     /// Offset after the last record.
     public let end: Offset
     /// First offset of each epoch in the run, in log order.
     public let epochs: [OffsetAndEpoch]
-    /// Control records about the quorum, in log order.
+    /// The control records in the run (voter sets here, `kraft.version` levels below), in log order.
     public let voterSets: [VoterHistory.Entry<VoterSet>]
     public let kraftVersions: [VoterHistory.Entry<Int16>]
 
@@ -24,7 +24,8 @@ public struct AppendedRun: Equatable, Sendable {
     }
 }
 
-/// What a sync vouches for: taken from the mind when the sync begins, handed back when it has ended.
+/// The range of the log that an fsync makes durable. The driver takes the mark from the state machine when the fsync
+/// starts and passes it back when the fsync completes.
 public struct SyncMark: Hashable, Sendable {
     public let end: Offset
     public let generation: UInt64

@@ -1,16 +1,16 @@
 public import Model
 
-/// What the mind knows of the log on disk: where it begins and ends, which epoch wrote what, which snapshots
-/// lie beside it, and the voters written in it. The bytes are the driver's.
+/// The in-memory description of the metadata log: its start and end offsets, epoch boundaries, snapshots and voter
+/// records. The driver owns the log's files and bytes.
 ///
-/// Invariants: `start ≤ durableEnd ≤ end`; epochs and their starts rise; a log that starts above 0 has a
-/// snapshot at or above its start.
+/// Invariants: `start ≤ durableEnd ≤ end`. Epochs and their start offsets are ascending. A log that starts above 0 has
+/// a snapshot at or above its start offset.
 public struct LogShape: Equatable, Sendable {
-    /// A snapshot file beside the log.
+    /// A snapshot file in the log's directory.
     public struct Snapshot: Equatable, Sendable {
         /// Offset after the last record it contains, and that record's epoch.
         public let id: OffsetAndEpoch
-        /// Length of the file.
+        /// The file size in bytes.
         public let bytes: Int64
 
         public init(id: OffsetAndEpoch, bytes: Int64) {
@@ -19,23 +19,23 @@ public struct LogShape: Equatable, Sendable {
         }
     }
 
-    /// First offset that is still there.
+    /// The log start offset.
     public private(set) var start: Offset
-    /// Next offset to write.
+    /// The log end offset, which is the next offset to write.
     public private(set) var end: Offset
-    /// Everything below is on disk for good.
+    /// The offset below which all records have been fsynced.
     public private(set) var durableEnd: Offset
-    /// Raised whenever offsets may come to mean something else, so that a sync that began before does not
-    /// vouch for what was written after.
+    /// A counter that increases when the log is truncated or replaced. It prevents an fsync that started before the
+    /// truncation from marking later appends as durable.
     public private(set) var generation: UInt64 = 0
-    /// Epochs in ascending order with the offset each began at. The first may be the epoch of what lies just
-    /// below `start`, known from a snapshot.
+    /// The epochs in ascending order, each with its start offset. The first entry may come from a snapshot and describe
+    /// the record just below `start`.
     private var epochs: [OffsetAndEpoch] = []
-    /// In ascending order; the one that formatting lays down (0-0) is not among them.
+    /// The snapshots in ascending order, excluding the bootstrap snapshot (0-0) written by formatting.
     public private(set) var snapshots: [Snapshot] = []
     public private(set) var voters: VoterHistory
 
-    /// An empty log.
+    /// Creates an empty log.
     public init(configuredVoters: VoterSet) {
         start = .zero
         end = .zero
@@ -43,27 +43,28 @@ public struct LogShape: Equatable, Sendable {
         voters = VoterHistory(configured: configuredVoters)
     }
 
-    // MARK: Questions
+    // MARK: Queries
 
-    /// Epoch of the last record, 0 for a log that never had one.
+    /// The epoch of the last record, or 0 if the log has never held a record.
     public var lastEpoch: LeaderEpoch { epochs.last?.epoch ?? .zero }
 
-    /// The epoch of the last record, and where it began; nil for a log that never had one.
+    /// The epoch of the last record and that epoch's start offset, or nil if the log has never held a record.
     var newestEpoch: OffsetAndEpoch? { epochs.last }
 
-    /// How complete the log is, as votes compare it (Raft §5.4.1).
+    /// The last epoch and the log end offset. Elections compare this pair to find the more up-to-date log (Raft
+    /// §5.4.1).
     public var position: OffsetAndEpoch { OffsetAndEpoch(offset: end, epoch: lastEpoch) }
 
-    /// Whether everything written is on disk.
+    /// Whether all appended records have been fsynced.
     public var isDurable: Bool { durableEnd == end }
 
-    /// What a sync that begins now vouches for once it has ended.
+    /// The mark for an fsync that starts now. Pass it to `synced` when the fsync completes.
     public var syncMark: SyncMark { SyncMark(end: end, generation: generation) }
 
     /// The newest snapshot.
     public var latestSnapshot: Snapshot? { snapshots.last }
 
-    /// The largest epoch not above `epoch`, and where it ends.
+    /// Returns the largest epoch that is not above `epoch`, and that epoch's end offset.
     public func end(of epoch: LeaderEpoch) -> OffsetAndEpoch {
         guard let at = epochs.lastIndex(where: { $0.epoch <= epoch }) else {
             return OffsetAndEpoch(offset: epochs.first?.offset ?? end, epoch: epoch)
@@ -73,7 +74,8 @@ public struct LogShape: Equatable, Sendable {
             offset: isLast ? end : epochs[at + 1].offset, epoch: epochs[at].epoch)
     }
 
-    /// Where a follower whose log ends at `offset` in `epoch` stands against this one (KIP-595).
+    /// Compares this log with that of a follower whose log end offset is `offset` and whose last epoch is `epoch`
+    /// (KIP-595).
     public func compare(offset: Offset, epoch: LeaderEpoch) -> Comparison {
         if let latest = snapshots.last, let oldest = snapshots.first {
             let isBehindStart =
@@ -88,14 +90,16 @@ public struct LogShape: Equatable, Sendable {
         return .isPrefix
     }
 
-    /// Where a follower must cut so that what is left is a prefix of a leader that answered `told`.
+    /// Returns the offset to which a follower truncates, given the diverging epoch `told` from the leader's Fetch
+    /// response.
     public func truncationPoint(_ told: OffsetAndEpoch) -> Offset {
         let ours = end(of: told.epoch)
         return min(ours.offset, told.offset)
     }
 
-    /// Whether a peer's batches continue this log: from its end, epochs rising and not above `term`. The driver
-    /// asks before it writes what a Fetch brought; `append` traps on anything else.
+    /// Returns whether fetched batches can be appended: they must start at the log end offset, and their epochs must
+    /// neither decrease nor exceed `term`. The driver checks this before writing, because `append` traps on invalid
+    /// input.
     public func accepts(_ run: AppendedRun, in term: Term) -> Bool {
         guard run.base == end, run.end > run.base else { return false }
         var last = lastEpoch
@@ -106,7 +110,7 @@ public struct LogShape: Equatable, Sendable {
         return true
     }
 
-    // MARK: Changes
+    // MARK: Mutations
 
     public mutating func append(_ run: AppendedRun) {
         precondition(run.base == end, "batches follow each other without a gap")
@@ -120,7 +124,7 @@ public struct LogShape: Equatable, Sendable {
         end = run.end
     }
 
-    /// A sync ended. One that began before a truncation says nothing about what is there now.
+    /// Records a completed fsync. An fsync that started before a truncation is ignored.
     public mutating func synced(_ mark: SyncMark) {
         guard mark.generation == generation else { return }
         precondition(mark.end <= end, "what is synced was written before")
@@ -140,7 +144,7 @@ public struct LogShape: Equatable, Sendable {
         generation += 1
     }
 
-    /// A snapshot was made of the own log, or found beside it.
+    /// Registers a snapshot that was created from the local log or found in its directory.
     public mutating func addSnapshot(_ snapshot: Snapshot) {
         guard snapshot.id.offset > .zero else { return }
         guard !snapshots.contains(where: { $0.id == snapshot.id }) else { return }
@@ -148,7 +152,8 @@ public struct LogShape: Equatable, Sendable {
         snapshots.sort { $0.id < $1.id }
     }
 
-    /// The log was replaced by a snapshot received from the leader, or found at start to end above it.
+    /// Resets the log to a snapshot. This happens when a snapshot from the leader is installed, or when startup finds a
+    /// snapshot that ends beyond the log.
     public mutating func restart(at snapshot: Snapshot, membership: SnapshotMembership) {
         addSnapshot(snapshot)
         start = snapshot.id.offset
@@ -159,15 +164,15 @@ public struct LogShape: Equatable, Sendable {
         generation += 1
     }
 
-    /// Snapshots below `start` and the log before it were deleted. `anchor` is the id of the oldest snapshot
-    /// that is left.
+    /// Records that the log below `newStart` and the old snapshots were deleted. `anchor` is the id of the oldest
+    /// remaining snapshot.
     public mutating func advanceStart(to newStart: Offset, oldest anchor: OffsetAndEpoch) {
         precondition(newStart <= anchor.offset, "a snapshot covers what the log no longer holds")
         precondition(newStart >= start, "the log start never falls")
         start = newStart
         snapshots.removeAll { $0.id < anchor }
         precondition(snapshots.first?.id == anchor, "the oldest snapshot is one that is known")
-        // The epoch that wrote the last record below the start stays: followers there are compared by it.
+        // Keep the epoch of the last record below the start offset. It is needed to validate fetches at that offset.
         while epochs.count > 1, epochs[1].offset < newStart { epochs.removeFirst() }
         voters.forget(below: newStart)
     }
@@ -185,11 +190,11 @@ public struct LogShape: Equatable, Sendable {
 extension LogShape {
     /// Outcome of `compare`.
     public enum Comparison: Equatable, Sendable {
-        /// The follower's log is a prefix: send records.
+        /// The follower's log is a prefix of this log, so the leader can send records.
         case isPrefix
-        /// It is not; this epoch, ending here, is the largest that both may share.
+        /// The logs diverge. The payload is the largest epoch that they may share, with its end offset.
         case diverges(OffsetAndEpoch)
-        /// The log no longer reaches back to where the follower is.
+        /// This log no longer contains the follower's fetch offset, so the follower must fetch the snapshot.
         case needsSnapshot(OffsetAndEpoch)
     }
 }

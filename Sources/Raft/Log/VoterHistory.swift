@@ -1,11 +1,11 @@
 public import Model
 
-/// The voter sets and levels of `kraft.version` written in the log, by offset.
+/// The voter sets and `kraft.version` levels in the log, by offset. Kafka's counterpart is `VoterSetHistory`.
 ///
-/// The latest written is in force, committed or not (KIP-853), so truncation brings back the one before.
+/// The latest entry takes effect even before it is committed (KIP-853), so truncation restores the previous one.
 public struct VoterHistory: Equatable, Sendable {
     public struct Entry<Value: Equatable & Sendable>: Equatable, Sendable {
-        /// Of the record. `.none` for what a snapshot below the log holds.
+        /// The offset of the control record, or `.none` if the value comes from the bootstrap snapshot.
         public let offset: Offset
         public let value: Value
 
@@ -15,33 +15,33 @@ public struct VoterHistory: Equatable, Sendable {
         }
     }
 
-    /// From the configuration; in force while no set is written.
+    /// The statically configured voters, which apply until a voter set is written.
     public let configured: VoterSet
     private var sets: [Entry<VoterSet>] = []
     private var versions: [Entry<Int16>] = []
 
     public init(configured: VoterSet) { self.configured = configured }
 
-    /// The set in force.
+    /// The current voter set.
     public var voters: VoterSet { sets.last?.value ?? configured }
 
-    /// The level of `kraft.version` in force.
+    /// The current level of `kraft.version`.
     public var kraftVersion: Int16 { versions.last?.value ?? 0 }
 
-    /// Whether the set in force was only laid down when the directory was formatted, so that the first
-    /// leader has yet to write it to the log.
+    /// Whether the current voter set exists only in the bootstrap snapshot written by formatting. If so, the first
+    /// leader must append it to the log.
     public var isBootstrap: Bool {
         guard let last = sets.last else { return false }
         return last.offset == .none
     }
 
-    /// The set before the one in force.
+    /// The previous voter set.
     var votersBefore: VoterSet { sets.dropLast().last?.value ?? configured }
 
-    /// Offset of the set in force: `.none` if it was not written to this log.
+    /// The offset of the current voter set, or `.none` if it was not written to this log.
     public var latestOffset: Offset { sets.last?.offset ?? .none }
 
-    /// What a snapshot that ends at `end` must say.
+    /// Returns the voter set and `kraft.version` to store in a snapshot that ends at `end`.
     public func membership(before end: Offset) -> SnapshotMembership {
         SnapshotMembership(
             voters: sets.last { $0.offset < end }?.value,
@@ -59,8 +59,8 @@ public struct VoterHistory: Equatable, Sendable {
         versions.append(Entry(offset: offset, value: kraftVersion))
     }
 
-    /// Everything is gone but what a snapshot ending at `end` holds. The snapshot that formatting lays down
-    /// (end 0) leaves the set unwritten.
+    /// Replaces the history with the contents of a snapshot that ends at `end`. The bootstrap snapshot (end 0) leaves
+    /// the voter set marked as not yet written to the log.
     public mutating func replaced(by snapshot: SnapshotMembership, endingAt end: Offset) {
         let offset = end == .zero ? Offset.none : end - 1
         sets = snapshot.voters.map { [Entry(offset: offset, value: $0)] } ?? []
@@ -72,14 +72,14 @@ public struct VoterHistory: Equatable, Sendable {
         versions.removeAll { $0.offset >= end }
     }
 
-    /// The log now starts at `start`: what was overwritten before it can never be in force again.
+    /// Drops entries that were superseded below the new log start offset. Truncation can never restore them.
     mutating func forget(below start: Offset) {
         while sets.count > 1, sets[1].offset < start { sets.removeFirst() }
         while versions.count > 1, versions[1].offset < start { versions.removeFirst() }
     }
 }
 
-/// What a snapshot says about the quorum.
+/// The voter set and `kraft.version` level stored in a snapshot.
 public struct SnapshotMembership: Equatable, Sendable {
     /// Nil while kraft.version is 0.
     public let voters: VoterSet?
@@ -90,6 +90,6 @@ public struct SnapshotMembership: Equatable, Sendable {
         self.kraftVersion = kraftVersion
     }
 
-    /// Of a quorum with static voters.
+    /// The value for a quorum with static voters.
     public static let none = SnapshotMembership(voters: nil, kraftVersion: nil)
 }

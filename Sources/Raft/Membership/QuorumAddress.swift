@@ -1,6 +1,6 @@
-/// Where a node of the quorum can be reached.
+/// The host and port of a node in the metadata quorum.
 public struct QuorumAddress: Hashable, Sendable, CustomStringConvertible {
-    /// A name or a numeric address; resolved anew at each connect.
+    /// A host name or an IP address. A name is resolved again on every connection attempt.
     public let host: String
     public let port: UInt16
 

@@ -1,34 +1,34 @@
 import Model
 
-/// The one change of the voters that a leader works on (KIP-853).
+/// The voter set change that a leader has in progress (KIP-853).
 ///
-/// It is asked for, proposed at the end of an event, written by the driver, and done once the new majority
-/// holds it. Only an addition begins with a question to the newcomer.
+/// A change is requested, proposed at the end of an event, appended by the driver, and complete once a majority of the
+/// new voter set has replicated it. Adding a voter starts with an ApiVersions request to the new voter.
 struct VoterChange: Equatable, Sendable {
     enum Step: Equatable, Sendable {
-        /// The newcomer is asked what it supports.
+        /// The leader is waiting for the new voter's ApiVersions response.
         case asking(ReplicaKey, endpoints: [VoterSet.Endpoint])
         case proposed(Raft.VotersRecord)
-        /// The driver has it.
+        /// The driver is appending the record.
         case writing
         case written(at: Offset)
     }
 
-    /// Who waits for the answer; nil for a change of the leader's own.
+    /// The request to respond to, or nil if the leader initiated the change.
     let token: Raft.RequestToken?
-    /// Or once it is written.
+    /// Whether the response waits for the commit. If false, the response is sent once the record is appended.
     let waitsForCommit: Bool
     var step: Step
     let deadline: Instant
 }
 
 extension VoterSet {
-    /// With one voter more. Its id is new.
+    /// Returns the set with `voter` added. The voter's id must not be in the set yet.
     func adding(_ voter: Voter) -> VoterSet { VoterSet(voters + [voter]) }
 
     func removing(_ key: ReplicaKey) -> VoterSet { VoterSet(voters.filter { $0.key != key }) }
 
-    /// With the newest that `voter` says of itself; nil if it is not a member, or says nothing new.
+    /// Returns the set with the entry of `voter` updated, or nil if `voter` is not a member or is unchanged.
     func updating(_ voter: Voter) -> VoterSet? {
         guard let known = self[voter.key.id], known.matches(voter.key), known != voter else {
             return nil

@@ -1,11 +1,11 @@
 public import Model
 
-/// Who votes: the members of the quorum, by id in ascending order.
+/// The voting members of the metadata quorum, in ascending order of id. Kafka's class has the same name.
 ///
-/// Static sets (`controller.quorum.voters`, kraft.version 0) know no directory ids, sets written in the log
-/// (KIP-853, kraft.version 1) do.
+/// A static set (`controller.quorum.voters`, kraft.version 0) has no directory ids. A set stored in the log (KIP-853,
+/// kraft.version 1) has one for each voter.
 public struct VoterSet: Equatable, Sendable {
-    /// One address of a voter, under its listener's name.
+    /// A listener name and the voter's address on that listener.
     public struct Endpoint: Hashable, Sendable {
         public let listener: String
         public let address: QuorumAddress
@@ -18,10 +18,10 @@ public struct VoterSet: Equatable, Sendable {
 
     /// One voter.
     public struct Voter: Hashable, Sendable {
-        /// Directory id `.unassigned` in a static set.
+        /// The node id and directory id. The directory id is `.unassigned` in a static set.
         public let key: ReplicaKey
         public let endpoints: [Endpoint]
-        /// Levels of the feature `kraft.version` that it supports.
+        /// The range of `kraft.version` levels that the voter supports.
         public let supportedVersions: ClosedRange<Int16>
 
         public init(
@@ -32,15 +32,15 @@ public struct VoterSet: Equatable, Sendable {
             self.supportedVersions = supportedVersions
         }
 
-        /// Whether a replica that calls itself `other` is this voter. Without a directory id in the set the
-        /// id decides alone; with one, a wiped directory is another replica.
+        /// Returns whether the replica identified by `other` is this voter. If the voter has no directory id, only node
+        /// ids are compared. Otherwise, a node whose directory was reformatted counts as a different replica.
         public func matches(_ other: ReplicaKey) -> Bool {
             guard key.id == other.id else { return false }
             return key.directoryID == .unassigned || key.directoryID == other.directoryID
         }
     }
 
-    /// In ascending order of id; ids are unique.
+    /// The voters in ascending order of id. Ids are unique.
     public let voters: [Voter]
 
     public init(_ voters: [Voter]) {
@@ -51,10 +51,10 @@ public struct VoterSet: Equatable, Sendable {
         }
     }
 
-    /// Nobody: a node that has yet to learn who votes.
+    /// The empty set, used by a node that has not discovered the voters yet.
     public static let empty = VoterSet([])
 
-    /// How many make a majority.
+    /// The number of voters that form a majority.
     public var majority: Int { voters.count / 2 + 1 }
 
     public func contains(_ key: ReplicaKey) -> Bool { voters.contains { $0.matches(key) } }
@@ -63,13 +63,13 @@ public struct VoterSet: Equatable, Sendable {
 
     public subscript(id: BrokerID) -> Voter? { voters.first { $0.key.id == id } }
 
-    /// The voter's address on the first of `listeners` that it has, else on its first.
+    /// Returns the voter's address on the first of `listeners` that it has, falling back to its first endpoint.
     public func address(of id: BrokerID, listeners: [String]) -> QuorumAddress? {
         guard let voter = self[id] else { return nil }
         return Self.address(in: voter.endpoints, listeners: listeners)
     }
 
-    /// The address on the first of `listeners` that `endpoints` has, else the first.
+    /// Returns the address for the first of `listeners` found in `endpoints`, falling back to the first endpoint.
     public static func address(in endpoints: [Endpoint], listeners: [String]) -> QuorumAddress? {
         for listener in listeners {
             if let found = endpoints.first(where: { $0.listener == listener }) {

@@ -2,71 +2,72 @@ public import Bytes
 public import Model
 
 extension Raft {
-    /// Names one request that the mind sent. Unique as long as the process runs.
+    /// The identifier of an outbound request. It is unique for the lifetime of the process.
     public struct RequestID: Hashable, Sendable {
         public let rawValue: UInt64
         public init(rawValue: UInt64) { self.rawValue = rawValue }
     }
 
-    /// Names one request that the mind was handed: the driver's, passed back with the answer.
+    /// The identifier of an inbound request. The driver assigns it, and the state machine returns it with the response.
     public struct RequestToken: Hashable, Sendable {
         public let rawValue: UInt64
         public init(_ rawValue: UInt64) { self.rawValue = rawValue }
     }
 
-    /// A node to send to. Each is one connection with at most one request on it.
+    /// The destination of a request. Each peer has one connection with at most one request in flight.
     public enum Peer: Hashable, Comparable, Sendable {
         case replica(BrokerID)
-        /// The n-th of the configured bootstrap servers, whose id is not known.
+        /// A configured bootstrap server, by index. Its node id is unknown.
         case bootstrap(Int)
     }
 
-    /// Something for the driver to do. Effects are performed in order, each completed before the next begins;
-    /// no event may be handed to the mind while any is left.
+    /// An action that the state machine asks the driver to perform. The driver completes each effect before it starts
+    /// the next, and must not deliver an event while any effect is pending.
     public enum Effect: Equatable, Sendable {
-        /// Write `quorum-state` and wait until it is durable: nothing after it may happen before (Raft §5).
+        /// Write `quorum-state` and fsync it. No later effect may start until the file is durable (Raft §5).
         case persist(ElectionState)
         case send(RequestID, to: Peer, at: QuorumAddress, Request)
         /// The request timed out: close its connection, unless the connection is still being set up.
         case cancel(RequestID, to: Peer)
         case reply(RequestToken, Response)
-        /// Read batches in `range` (no more bytes than told, at least one batch) into the answer and send it.
+        /// Read the batches in the offset range into the response and send it. Read at most `maxBytes`, but at least
+        /// one batch.
         case replyWithRecords(RequestToken, Response.FetchResponse, Range<Offset>, maxBytes: Int)
-        /// Read `range` of the snapshot file into the answer and send it.
+        /// Read the byte range of the snapshot file into the response and send it.
         case replyWithSnapshot(RequestToken, Response.FetchSnapshotResponse, Range<Int64>)
-        /// Write the first batch of this leadership, then tell `appended`.
+        /// Append the first batch of the new leader's term, then call `appended`.
         case appendLeaderChange(LeaderChange)
-        /// Write this voter set in the leader's term, then tell `appended`, or `votersNotAppended` if the disk is
+        /// Append this voter set in the leader's term, then call `appended`, or `votersNotAppended` if the disk is
         /// full.
         case appendVoters(VotersRecord)
-        /// Check and append what a fetch brought, then tell `appended` or `fetchedRecordsRefused`. It must begin
-        /// at the log end; batches of an epoch above the term are refused.
+        /// Validate and append fetched batches, then call `appended` or `fetchedRecordsRefused`. The batches must start
+        /// at the log end offset, and their epochs must not exceed the term.
         case appendFetched(SharedBytes, at: Offset, term: Term)
         case truncate(to: Offset)
-        /// Begin a file for a snapshot that will come in slices. If there is no room for it, or for a slice, tell
-        /// `snapshotRefused`.
+        /// Create the file for a snapshot that will arrive in chunks. Call `snapshotRefused` if the disk has no space
+        /// for the file or for a chunk.
         case beginSnapshot(OffsetAndEpoch)
         case writeSnapshot(OffsetAndEpoch, position: Int64, SharedBytes)
-        /// All of it is there: sync and name the file, drop the whole log, then tell `snapshotInstalled`, or
-        /// `snapshotRefused` if it is damaged.
+        /// The download is complete. Fsync and rename the file, delete the whole log, then call `snapshotInstalled`, or
+        /// `snapshotRefused` if the snapshot is corrupt.
         case installSnapshot(OffsetAndEpoch, size: Int64)
-        /// Throw away what was received of a snapshot.
+        /// Delete a partially downloaded snapshot.
         case abandonSnapshot(OffsetAndEpoch)
         case highWatermarkAdvanced(to: Offset)
-        /// What this replica had forgotten is here again: its next start need know nothing of it.
+        /// The replica has caught up after losing log data. Later restarts no longer need to pass `hasForgotten`.
         case remembers
         case leadershipChanged(LeaderAndTerm)
-        /// For the log of the process.
+        /// Write an entry to the process log.
         case report(Report)
     }
 
-    /// What the first batch of a leadership says.
+    /// The contents of the first batch that a new leader appends (Kafka's `LeaderChangeMessage`).
     public struct LeaderChange: Equatable, Sendable {
         public let term: Term
         public let leader: BrokerID
         public let voters: [ReplicaKey]
         public let grantedBy: [ReplicaKey]
-        /// Written along by the first leader of a quorum whose voters were laid down by formatting.
+        /// The initial voters and `kraft.version` from the bootstrap snapshot. The first leader appends them too.
         public let bootstrap: Bootstrap?
 
         public struct Bootstrap: Equatable, Sendable {
@@ -75,22 +76,22 @@ extension Raft {
         }
     }
 
-    /// A change of who votes, as one batch of the log.
+    /// A voter set change, appended to the log as one batch.
     public struct VotersRecord: Equatable, Sendable {
         public let voters: VoterSet
-        /// Written before the set where the level rises with it.
+        /// The new `kraft.version` level if the change raises it. It is written before the voter set.
         public let kraftVersion: Int16?
     }
 
-    /// Things that should not happen, and things an operator wants to know.
+    /// An anomaly or another event that is logged for the operator.
     public enum Report: Equatable, Sendable {
-        /// Two nodes were named leader of one term: somebody's disk lost a vote.
+        /// Two nodes were reported as leader of the same term, which means that a voter lost its persisted vote.
         case conflictingLeaders(term: Term, known: BrokerID, claimed: BrokerID)
-        /// The leader asked to cut committed records; refused.
+        /// The leader's response required truncating committed records. The follower rejected it.
         case truncationBelowHighWatermark(to: Offset, highWatermark: Offset)
-        /// The leader offered a snapshot older than what is committed here; refused.
+        /// The leader offered a snapshot that ends below the local high watermark. The follower rejected it.
         case snapshotBelowHighWatermark(OffsetAndEpoch, highWatermark: Offset)
-        /// A majority of voters has not fetched for too long.
+        /// The leader received no Fetch from a majority of voters within the check-quorum timeout.
         case quorumLost(Term)
         case roleChanged(from: RoleName, to: RoleName, Term)
     }

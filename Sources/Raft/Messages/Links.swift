@@ -1,7 +1,8 @@
 import Model
 
-/// Who may be sent something now: at most one request is on its way to each node, and after a failure a
-/// node is left alone for a while. One that cannot be reached is tried ever more rarely, until it is heard.
+/// The request state of each peer, like Kafka's `RequestManager`. At most one request is in flight to each peer, and a
+/// failure is followed by a backoff. The backoff for an unreachable peer grows exponentially until a message arrives
+/// from it.
 struct Links: Equatable, Sendable {
     struct InFlight: Equatable, Sendable {
         let id: Raft.RequestID
@@ -22,7 +23,7 @@ struct Links: Equatable, Sendable {
     private struct Link: Equatable, Sendable {
         let peer: Raft.Peer
         var state: State
-        /// Requests that did not reach it, since it was last heard.
+        /// The number of failed requests since the last message from the peer.
         var failures = 0
         /// Transmitted requests that timed out since the last timely response. Each doubles the next timeout.
         var timeouts = 0
@@ -31,10 +32,10 @@ struct Links: Equatable, Sendable {
     /// The limit for a doubled request timeout.
     static let timeoutMax = Duration.seconds(60)
 
-    /// The longest pause is so many times the first.
+    /// The maximum backoff, as a multiple of the initial backoff.
     static let pauseGrowthMax = 8
 
-    /// Few, in ascending order, so that nothing depends on hashes.
+    /// Sorted by peer. The list is short, and an array keeps the iteration order deterministic.
     private var links: [Link] = []
     private var nextID: UInt64 = 0
 
@@ -92,7 +93,7 @@ struct Links: Equatable, Sendable {
         for index in links.indices where links[index].peer == peer { links[index].timeouts = 0 }
     }
 
-    /// Takes the request with this id off its link; nil if it is waited for no more.
+    /// Completes the in-flight request with this id and returns it. Returns nil if it is no longer in flight.
     mutating func ended(_ id: Raft.RequestID) -> (peer: Raft.Peer, inFlight: InFlight)? {
         for index in links.indices {
             guard case .waiting(let inFlight) = links[index].state, inFlight.id == id else {
@@ -106,7 +107,7 @@ struct Links: Equatable, Sendable {
 
     mutating func rest(_ peer: Raft.Peer, until: Instant) { set(peer, .resting(until: until)) }
 
-    /// A request did not reach the peer, which is left alone for `pause`, and twice as long after each further one.
+    /// Records a failed request. The backoff starts at `pause` and doubles with each consecutive failure.
     mutating func failed(_ peer: Raft.Peer, now: Instant, pause: Duration) {
         let failures = links.first { $0.peer == peer }?.failures ?? 0
         rest(peer, until: now + pause.doubled(failures, upTo: pause * Self.pauseGrowthMax))
@@ -115,7 +116,7 @@ struct Links: Equatable, Sendable {
         }
     }
 
-    /// The peer has said something, so it can be reached again.
+    /// Resets the failure backoff of a peer from which a message has arrived.
     mutating func heard(_ peer: Raft.Peer) {
         for index in links.indices where links[index].peer == peer && links[index].failures > 0 {
             links[index].failures = 0
@@ -123,7 +124,7 @@ struct Links: Equatable, Sendable {
         }
     }
 
-    /// Requests whose answer is overdue, in ascending order of peer; their links are idle afterwards.
+    /// Removes and returns the requests that have timed out, in ascending order of peer. Their links become idle.
     mutating func takeOverdue(now: Instant) -> [(peer: Raft.Peer, inFlight: InFlight)] {
         var overdue: [(peer: Raft.Peer, inFlight: InFlight)] = []
         for index in links.indices {
@@ -137,7 +138,7 @@ struct Links: Equatable, Sendable {
         return overdue
     }
 
-    /// The first moment after `now` at which a link's state changes by itself.
+    /// Returns the earliest time at which a request times out or a backoff ends.
     func nextDeadline(after now: Instant) -> Instant {
         var first = Instant.distantFuture
         for link in links {

@@ -1,7 +1,8 @@
 public import Model
 
 extension Raft {
-    /// What replicas of the quorum ask each other. Each is one Kafka request about `__cluster_metadata-0`.
+    /// A request between replicas of the quorum. Each case corresponds to one Kafka API and concerns
+    /// `__cluster_metadata-0`.
     public enum Request: Equatable, Sendable {
         case vote(VoteRequest)
         case beginEpoch(BeginEpochRequest)
@@ -11,15 +12,16 @@ extension Raft {
         case addVoter(AddVoterRequest)
         case removeVoter(RemoveVoterRequest)
         case updateVoter(UpdateVoterRequest)
-        /// ApiVersions (18): the leader asks a newcomer what it supports. Minds only send it.
+        /// ApiVersions (18), which the leader sends to a new voter to learn its supported features. The state machine
+        /// sends this request but never receives it.
         case features
 
         /// Vote (52), v2.
         public struct VoteRequest: Equatable, Sendable {
-            /// The candidate's; not raised yet for a pre-vote.
+            /// The candidate's term. For a pre-vote, the term has not been incremented yet.
             public let term: Term
             public let candidate: ReplicaKey
-            /// Whose vote is asked for; nil from peers that do not say (v0).
+            /// The voter to which the request is addressed. Nil in v0, which lacks the field.
             public let voter: ReplicaKey?
             /// End offset and last epoch of the candidate's log.
             public let position: OffsetAndEpoch
@@ -42,7 +44,7 @@ extension Raft {
             public let term: Term
             public let leader: BrokerID
             public let voter: ReplicaKey?
-            /// The leader's; empty from peers that do not say (v0).
+            /// The leader's endpoints. Empty in v0, which lacks the field.
             public let endpoints: [VoterSet.Endpoint]
 
             public init(
@@ -59,7 +61,7 @@ extension Raft {
         public struct EndEpochRequest: Equatable, Sendable {
             public let term: Term
             public let leader: BrokerID
-            /// Most complete log first.
+            /// The preferred successors, ordered by log end offset with the highest first.
             public let successors: [ReplicaKey]
             public let endpoints: [VoterSet.Endpoint]
 
@@ -77,12 +79,12 @@ extension Raft {
         /// Fetch (1), v17 and later.
         public struct FetchRequest: Equatable, Sendable {
             public let term: Term
-            /// Id -1: a consumer.
+            /// The fetching replica. Id -1 denotes a consumer.
             public let replica: ReplicaKey
-            /// The follower's log end, which promises that all below is on its disk.
+            /// The follower's log end offset. A voter guarantees that all records below it are durable.
             public let offset: Offset
             public let lastEpoch: LeaderEpoch
-            /// As the follower knows it; `.none` if it does not, nil if it cannot say (before v18).
+            /// The follower's high watermark: `.none` if it is unknown, and nil before v18, which added the field.
             public let highWatermark: Offset?
             public let maxWait: Duration
             public let maxBytes: Int
@@ -120,7 +122,7 @@ extension Raft {
             }
         }
 
-        /// Which replica asks; nil where a request does not say.
+        /// The id of the sending replica, or nil if the request does not identify its sender.
         var sender: BrokerID? {
             switch self {
             case .vote(let vote): vote.candidate.id
@@ -132,7 +134,7 @@ extension Raft {
             }
         }
 
-        /// The sender's term; zero where a request is of none.
+        /// The sender's term, or zero if the request carries none.
         public var term: Term {
             switch self {
             case .vote(let vote): vote.term

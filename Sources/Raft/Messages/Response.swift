@@ -2,7 +2,7 @@ public import Bytes
 public import Model
 
 extension Raft {
-    /// What replicas of the quorum answer each other.
+    /// A response between replicas of the quorum.
     public enum Response: Equatable, Sendable {
         case vote(VoteResponse)
         case beginEpoch(EpochResponse)
@@ -12,7 +12,7 @@ extension Raft {
         case change(ChangeResponse)
         case features(FeaturesResponse)
 
-        /// What the answering node knows of the quorum; in every answer.
+        /// The current term and leader as known to the responding node. Every Raft response includes them.
         public struct Standing: Hashable, Sendable {
             public let term: Term
             public let leader: BrokerID?
@@ -37,7 +37,7 @@ extension Raft {
             }
         }
 
-        /// Answer to BeginQuorumEpoch and EndQuorumEpoch.
+        /// The response to BeginQuorumEpoch and EndQuorumEpoch.
         public struct EpochResponse: Equatable, Sendable {
             public let error: ErrorCode
             public let standing: Standing
@@ -51,19 +51,20 @@ extension Raft {
         public struct FetchResponse: Equatable, Sendable {
             public let error: ErrorCode
             public let standing: Standing
-            /// `.none` while unknown.
+            /// The leader's high watermark, or `.none` while it is unknown.
             public let highWatermark: Offset
             public let logStart: Offset
             public let outcome: Outcome
 
-            /// What a Fetch brought.
+            /// The result of a Fetch.
             public enum Outcome: Equatable, Sendable {
-                /// Batches from the fetch offset on, perhaps none. A leader's mind leaves them empty, and says
-                /// in the effect what the driver is to read.
+                /// Zero or more batches, starting at the fetch offset. The leader's state machine leaves the bytes
+                /// empty, and its effect specifies the range for the driver to read.
                 case records(SharedBytes)
-                /// The largest epoch that both logs may share, and its end at the leader.
+                /// The logs diverge. The payload is the largest epoch that they may share and its end offset on the
+                /// leader.
                 case diverging(OffsetAndEpoch)
-                /// Fetch this snapshot first.
+                /// The follower must fetch this snapshot first.
                 case snapshot(OffsetAndEpoch)
             }
 
@@ -83,10 +84,11 @@ extension Raft {
             public let error: ErrorCode
             public let standing: Standing
             public let id: OffsetAndEpoch
-            /// Length of the whole snapshot.
+            /// The total size of the snapshot in bytes.
             public let size: Int64
             public let position: Int64
-            /// Left empty by a leader's mind; the effect says what the driver is to read.
+            /// The chunk. The leader's state machine leaves it empty, and its effect specifies the range for the driver
+            /// to read.
             public let bytes: SharedBytes
 
             public init(

@@ -1,14 +1,14 @@
 public import Model
 
 extension Raft.Request {
-    /// AddRaftVoter (80), v1: an operator's tool, or a controller that joins by itself.
+    /// AddRaftVoter (80), v1. Sent by an admin client, or by a controller that joins automatically.
     public struct AddVoterRequest: Equatable, Sendable {
         public let voter: ReplicaKey
         public let endpoints: [VoterSet.Endpoint]
-        /// How long the caller waits; zero if it does not say.
+        /// The caller's timeout, or zero if the request specifies none.
         public let timeout: Duration
-        /// Whether the answer waits for the commit. A newcomer that asks for itself cannot: it may be needed for
-        /// it.
+        /// Whether the response waits for the commit. A controller that adds itself cannot wait, because the commit may
+        /// need its own fetches.
         public let waitsForCommit: Bool
 
         public init(
@@ -29,9 +29,9 @@ extension Raft.Request {
         public init(voter: ReplicaKey) { self.voter = voter }
     }
 
-    /// UpdateRaftVoter (82): a voter tells where it is and what it supports.
+    /// UpdateRaftVoter (82). A voter reports its endpoints and supported versions to the leader.
     public struct UpdateVoterRequest: Equatable, Sendable {
-        /// The sender's; negative if it does not know.
+        /// The sender's term, or a negative value if it is unknown.
         public let term: Term
         public let voter: VoterSet.Voter
 
@@ -43,7 +43,7 @@ extension Raft.Request {
 }
 
 extension Raft.Response {
-    /// Answer to AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter.
+    /// The response to AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter.
     public struct ChangeResponse: Equatable, Sendable {
         public let error: ErrorCode
         public let message: String?
@@ -56,12 +56,12 @@ extension Raft.Response {
         }
     }
 
-    /// What ApiVersions (18) tells of a node that wants to vote.
+    /// The relevant parts of the ApiVersions (18) response from a node that is being added as a voter.
     public struct FeaturesResponse: Equatable, Sendable {
         public let error: ErrorCode
-        /// Levels of `kraft.version`; nil if it knows no such feature.
+        /// The supported levels of `kraft.version`, or nil if the node does not list the feature.
         public let kraftVersions: ClosedRange<Int16>?
-        /// Whether it answers Vote: a broker's listener does not.
+        /// Whether the listener supports the Vote API. A broker listener does not.
         public let takesVotes: Bool
 
         public init(

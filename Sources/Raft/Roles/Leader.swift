@@ -1,33 +1,33 @@
 import Model
 
-/// What a leader knows of the others.
+/// The state of the leader role, including the progress of the other replicas. Kafka's counterpart is `LeaderState`.
 struct Leader: Equatable, Sendable {
-    /// Log end when this leadership began. Only what lies above commits (Raft §5.4.2).
+    /// The log end offset at election. The high watermark may advance only to offsets above it (Raft §5.4.2).
     let epochStart: Offset
-    /// Whether something of this term has been committed, so that the high watermark speaks for it.
+    /// Whether a record of this term has been committed, which makes the high watermark current.
     var hasCommitted = false
     let grantedBy: [ReplicaKey]
-    /// Nil if the leader before was lost.
+    /// When the previous leader stepped down voluntarily, or nil if it may have failed.
     let predecessorSteppedDownAt: Instant?
-    /// Everyone who fetches, voters among them, in ascending order of id and of first Fetch.
+    /// The progress of every fetching voter and observer, ordered by id and then by first Fetch.
     var replicas: [ReplicaProgress] = []
     /// Voters that fetched since the check-quorum timer was last restarted.
     var recentFetchers: [BrokerID] = []
-    /// Without a majority fetching until then, it resigns. `.distantFuture` for the only voter.
+    /// The leader resigns unless a majority fetches by this time. `.distantFuture` if it is the only voter.
     var checkQuorumDeadline: Instant
     /// When a majority of the voters had last fetched.
     var lastQuorumContact: Instant?
     var beginDeadline: Instant
-    /// Voters that are to be told of this leadership.
+    /// The voters that still need a BeginQuorumEpoch request.
     var untold: [BrokerID]
     var parked: [ParkedFetch] = []
-    /// At most one at a time.
+    /// The voter set change in progress. Only one is allowed at a time.
     var change: VoterChange?
-    /// What voters of a static quorum said of themselves, in ascending order of id. Only kept in memory: it is
-    /// written when kraft.version is raised (KIP-853).
+    /// The UpdateRaftVoter details of the voters of a static quorum, in ascending order of id. They stay in memory
+    /// until raising kraft.version writes them to the log (KIP-853).
     var announced: [VoterSet.Voter] = []
 
-    /// A Fetch that had nothing to bring, waiting for an append, the high watermark or its deadline.
+    /// A delayed Fetch that had no data to return. It waits for an append, a high watermark advance or its deadline.
     struct ParkedFetch: Equatable, Sendable {
         let token: Raft.RequestToken
         let request: Raft.Request.FetchRequest
@@ -35,24 +35,24 @@ struct Leader: Equatable, Sendable {
     }
 }
 
-/// The leader of the newest leadership that a replica has heard of.
+/// The most recent leader known to a replica.
 struct LastLeader: Equatable, Sendable {
     let id: BrokerID
     let term: Term
-    /// When this replica learned that it leads no more, from that leader itself.
+    /// When this replica learned from that leader that it had stepped down.
     var steppedDownAt: Instant?
 }
 
-/// How far one replica is, as its Fetch requests tell.
+/// The replication progress of one replica, derived from its Fetch requests.
 struct ReplicaProgress: Equatable, Sendable {
     let key: ReplicaKey
-    /// Its last fetch offset: it has synced everything below.
+    /// The replica's last fetch offset. A voter has fsynced all records below it.
     var logEnd = Offset.none
     var lastFetch = Instant(nanoseconds: .min)
     var lastFetchTime = Timestamp.none
-    /// When it last held everything that the leader had at that time.
+    /// The last time at which the replica was caught up to the leader's log end offset.
     var lastCaughtUpTime = Timestamp.none
-    /// The leader's log end at its last Fetch.
+    /// The leader's log end offset at the time of the replica's last Fetch.
     var leaderEndAtLastFetch = Offset.none
 
     mutating func fetched(at offset: Offset, leaderEnd: Offset, now: Instant, wallTime: Timestamp) {

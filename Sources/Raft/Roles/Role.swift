@@ -1,20 +1,20 @@
 import Model
 
-/// What a replica of the quorum is at the moment. Each case holds only what is true in it.
+/// The current role of a quorum replica. Each case holds only the state that is valid in that role.
 ///
-/// Legal transitions (KIP-595, KIP-996); everything else is our mistake and traps.
+/// The table lists the legal transitions (KIP-595, KIP-996). Any other transition is a bug and traps.
 ///
 /// | from | to | when |
 /// |---|---|---|
 /// | any | unattached | a higher term is seen without a reachable leader |
 /// | any | follower | the leader of a higher term is discovered |
 /// | unattached, prospective, candidate, follower | follower | the leader of this term is discovered |
-/// | unattached, follower, candidate | prospective | the election or fetch timer ended (voters) |
-/// | prospective | candidate | a majority would vote for it; the term rises by one |
-/// | prospective | follower, unattached | it lost or timed out; by whether it knows a leader |
-/// | candidate | leader | a majority voted for it |
-/// | leader | resigned | it steps down, or lost the majority |
-/// | resigned | unattached | the election timer ended; the term rises by one |
+/// | unattached, follower, candidate | prospective | the election or fetch timeout expires (voters only) |
+/// | prospective | candidate | a majority grants the pre-vote; the term is incremented |
+/// | prospective | follower, unattached | the pre-vote fails or times out; follower if a leader is known |
+/// | candidate | leader | a majority grants its vote |
+/// | leader | resigned | the leader steps down or loses contact with the majority |
+/// | resigned | unattached | the election timeout expires; the term is incremented |
 enum Role: Equatable, Sendable {
     case unattached(Unattached)
     case prospective(Prospective)
@@ -34,7 +34,7 @@ enum Role: Equatable, Sendable {
         }
     }
 
-    /// Whether the table above has this row.
+    /// Returns whether the table above allows the transition.
     static func isLegal(from: RoleName, to: RoleName, termRises: Bool) -> Bool {
         switch (from, to) {
         case (_, .unattached):
@@ -55,17 +55,17 @@ public enum RoleName: String, Hashable, Sendable, CaseIterable {
     case unattached, prospective, candidate, leader, follower, resigned
 }
 
-/// Knows a term, not how to reach its leader.
+/// The state of a replica that knows the term but has no address for its leader.
 struct Unattached: Equatable, Sendable {
-    /// May be known without a way to reach it.
+    /// The leader's id, which may be known without its address.
     var leader: BrokerID?
     var voted: ReplicaKey?
-    /// Matters to voters only.
+    /// When a voter starts a pre-vote. Observers ignore it.
     var electionDeadline: Instant
 }
 
-/// Asks whether it would win, without raising the term, so that a node that was cut off disturbs nobody
-/// (KIP-996).
+/// The state of a voter that is running a pre-vote. The term is not incremented yet, so a partitioned node cannot
+/// disrupt the quorum (KIP-996).
 struct Prospective: Equatable, Sendable {
     var leader: BrokerID?
     var leaderAddress: QuorumAddress?
@@ -74,55 +74,55 @@ struct Prospective: Equatable, Sendable {
     var electionDeadline: Instant
 }
 
-/// Has raised the term, voted for itself and asks for votes.
+/// The state of a voter that has incremented the term, voted for itself and is requesting votes.
 struct Candidate: Equatable, Sendable {
     var ballots: Ballots
     var electionDeadline: Instant
 }
 
-/// Copies a leader's log.
+/// The state of a replica that fetches from a known leader.
 struct Follower: Equatable, Sendable {
     let leader: BrokerID
     var address: QuorumAddress
     var voted: ReplicaKey?
-    /// When a voter stops believing in this leader.
+    /// When the fetch timeout expires and a voter starts a pre-vote.
     var fetchDeadline: Instant
-    /// Whether this leader has answered a Fetch well, or has not: then pre-votes are granted.
+    /// Whether a Fetch from this leader has succeeded. The follower grants pre-votes only while this is false.
     var hasFetched = false
-    /// The connection to the leader broke and nothing came on a new one yet, so the next Fetch asks for an
-    /// answer at once.
+    /// Whether the connection to the leader was lost and no response has arrived since. If so, the next Fetch requests
+    /// an immediate response.
     var isSuspicious = false
-    /// When a voter next looks whether the leader must be told where it is, and a newcomer whether to join.
+    /// When the follower next checks whether to send UpdateRaftVoter or an auto-join request.
     var voterRequestDue: Instant
-    /// Whether the leader of a static quorum has been told.
+    /// Whether the leader of a static quorum has acknowledged this voter's UpdateRaftVoter.
     var isAnnounced = false
-    /// What came of a Fetch is being written; none other is sent meanwhile.
+    /// Whether the driver is appending fetched records. No other Fetch is sent in the meantime.
     var isAppending = false
-    /// High watermark told with what is being written.
+    /// The high watermark from the Fetch response whose records are being appended.
     var toldHighWatermark = Offset.none
-    /// The snapshot that is being received.
+    /// The snapshot download in progress.
     var download: Download?
 
     struct Download: Equatable, Sendable {
         let id: OffsetAndEpoch
         /// Bytes received.
         var position: Int64
-        /// All is there; the driver installs it.
+        /// Whether all bytes have arrived and the driver is installing the snapshot.
         var isComplete = false
     }
 }
 
-/// Led this term and does so no more. It answers no reads, votes for nobody in this term, and tells the
-/// voters until they know.
+/// The state of a leader that has stepped down. It serves no fetches, grants no vote in this term, and sends
+/// EndQuorumEpoch to each voter until it is acknowledged.
 struct Resigned: Equatable, Sendable {
-    /// Most complete log first.
+    /// The preferred successors, ordered by log end offset with the highest first.
     let successors: [ReplicaKey]
-    /// Voters that have not acknowledged the end.
+    /// The voters that have not acknowledged EndQuorumEpoch.
     var unacknowledged: [BrokerID]
     var electionDeadline: Instant
 }
 
-/// Answers collected in an election, by voter.
+/// The votes granted and rejected in one election or pre-vote. Kafka's counterpart is `EpochElection`.
 struct Ballots: Equatable, Sendable {
     private(set) var granted: [ReplicaKey]
     private(set) var refused: [BrokerID] = []
@@ -138,7 +138,7 @@ struct Ballots: Equatable, Sendable {
         if isGranted { granted.append(voter) } else { refused.append(voter.id) }
     }
 
-    /// Votes of those who vote now, which may be others than at the start of the election.
+    /// Returns whether a majority of the current voters granted the vote. The set may have changed during the election.
     func isWon(in voters: VoterSet) -> Bool {
         granted.count(where: { voters.contains($0) }) >= voters.majority
     }

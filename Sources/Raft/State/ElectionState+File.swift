@@ -1,9 +1,9 @@
 public import Model
 
-/// The content of the file `quorum-state`: one line of JSON, as Kafka writes it. Data version 0 belongs to
-/// kraft.version 0 (static voters, no directory ids), version 1 to kraft.version 1.
+/// The format of the `quorum-state` file: one line of JSON, as Kafka writes it. Data version 0 is used with
+/// kraft.version 0 (static voters, no directory ids), and data version 1 with kraft.version 1.
 extension ElectionState {
-    /// Why a `quorum-state` file could not be used.
+    /// An error in decoding a `quorum-state` file.
     public enum FileError: Error, Equatable {
         case malformed(String)
         case missing(String)
@@ -11,7 +11,8 @@ extension ElectionState {
         case unsupportedVersion(Int64)
     }
 
-    /// The line to write. `voters` are named in version 0 only, where `-1` and no directory stand for none.
+    /// Returns the file's contents. Only version 0 lists `voters`, and it stores no directory id. An absent leader or
+    /// vote is encoded as `-1`.
     public func encoded(dataVersion: Int16, voters: [BrokerID]) -> String {
         let leaderID = leader?.rawValue ?? -1
         let votedID = voted?.id.rawValue ?? -1
@@ -26,7 +27,7 @@ extension ElectionState {
             + "\"votedDirectoryId\":\"\(directory)\",\"data_version\":1}"
     }
 
-    /// Reads either version; fields it does not know are passed over.
+    /// Decodes either data version. Unknown fields are ignored.
     public init(decoding text: String) throws(FileError) {
         var fields = FlatJSON(text)
         let values = try fields.object()
@@ -65,17 +66,17 @@ struct JSONFields {
     }
 }
 
-/// As much JSON as `quorum-state` needs: an object of integers, strings, null and (passed over) arrays of
-/// objects. Any input ends in a value or an error.
+/// A minimal JSON parser for `quorum-state`. It reads an object's integers and strings, and skips other values.
+/// Malformed input throws an error and never traps.
 struct FlatJSON {
     private let bytes: [UInt8]
     private var at = 0
-    /// Arrays and objects inside each other.
+    /// The maximum nesting depth of arrays and objects.
     private static let depthMax = 8
 
     init(_ text: String) { bytes = Array(text.utf8) }
 
-    /// The whole text as one object.
+    /// Parses the entire input as one object.
     mutating func object() throws(ElectionState.FileError) -> JSONFields {
         let fields = try object(depth: 0)
         skipSpace()
@@ -134,7 +135,7 @@ struct FlatJSON {
         return value
     }
 
-    /// Without escapes: none of the values this file holds needs one.
+    /// Parses a string. Escapes are rejected, because no value in this file needs one.
     private mutating func string() throws(ElectionState.FileError) -> String {
         try expect("\"")
         let start = at

@@ -1,7 +1,7 @@
 public import Model
 
-/// What must survive a restart before anything that follows from it leaves the machine: Raft's current term
-/// and vote, and the leader known.
+/// Raft's persistent state: the current term, the vote and the known leader. It must be durable before any message that
+/// depends on it is sent.
 public struct ElectionState: Equatable, Sendable {
     public let term: Term
     public let leader: BrokerID?
@@ -13,6 +13,6 @@ public struct ElectionState: Equatable, Sendable {
         self.voted = voted
     }
 
-    /// Of a node that never took part in anything.
+    /// The state of a node that has never joined a quorum.
     public static let initial = ElectionState(term: .zero, leader: nil, voted: nil)
 }

@@ -1,6 +1,6 @@
 public import Model
 
-/// Who leads, as far as this node knows.
+/// The current term and its leader, as known to this node. Kafka's counterpart is `LeaderAndEpoch`.
 public struct LeaderAndTerm: Hashable, Sendable {
     public let leader: BrokerID?
     public let term: Term

@@ -2,13 +2,14 @@ internal import Bytes
 internal import Model
 internal import Records
 
-/// One batch of a log, by what tells it from all others.
+/// A fingerprint that identifies one record batch of a log.
 struct BatchPrint: Hashable {
     let baseOffset: Offset
     let nextOffset: Offset
     let leaderEpoch: LeaderEpoch
     let size: Int
-    /// What the batch says of itself if that is so, which covers all that is not told above; else of all its bytes.
+    /// The batch's own CRC if it is valid, which covers everything that the fields above do not. For a corrupt batch,
+    /// the CRC of all its bytes.
     let checksum: UInt32
 
     init(_ batch: RecordBatchView) {
@@ -19,7 +20,7 @@ struct BatchPrint: Hashable {
             nextOffset = batch.nextOffset
             checksum = batch.crc
         } else {
-            // A damaged batch may say of itself that it reaches anywhere.
+            // The last offset of a corrupt batch cannot be trusted.
             nextOffset = batch.baseOffset.next
             checksum = batch.bytes.crc32c(0..<batch.sizeInBytes)
         }

@@ -3,9 +3,9 @@ internal import Bytes
 public import Metadata
 public import Model
 
-/// Watches a cluster and what its clients saw, and names the first `Rule` that was broken.
+/// The invariant checker. It observes a cluster and its clients and reports the first `Rule` that is violated.
 public final class Checker {
-    /// One life of a node's process.
+    /// One incarnation of a node's process.
     public struct Life: Hashable, Sendable {
         public let node: BrokerID
         public let number: Int
@@ -16,7 +16,7 @@ public final class Checker {
         }
     }
 
-    /// What a node was last seen to believe of the quorum, and how many votes had been heard then.
+    /// A node's last observed quorum state, with the number of votes observed at that time.
     private struct QuorumSight: Equatable {
         let life: Life
         let facts: QuorumFacts
@@ -32,11 +32,12 @@ public final class Checker {
     private let metadata: MetadataRules
     private let partitions: PartitionRules
     private let leases: LeaseRules
-    /// Hears the members of share groups, if there are any.
+    /// The observer of share group traffic, or nil if the run has no share group.
     private var shareTap: ShareTap?
-    /// Called when a rule is broken.
+    /// Called when a rule is violated.
     public var whenBroken: () -> Void = {}
-    /// Called when the deletion of a topic is committed, and hardly anybody has heard of it: a good moment to write.
+    /// Called when a topic deletion is committed, before most brokers have applied it. This is a good time to produce
+    /// to the topic.
     var whenDeleted: (TopicID) -> Void = { _ in }
 
     public init(_ timeline: Timeline) {
@@ -62,7 +63,7 @@ public final class Checker {
         }
     }
 
-    /// A partition's state as a timeline tells it.
+    /// Formats a partition's state for the timeline.
     private static func words(for state: PartitionImage) -> String {
         let brokers = { (list: [BrokerID]) in list.map { "\($0.rawValue)" }.joined(separator: ",") }
         return "leader \(state.leader?.rawValue ?? -1) in epoch \(state.leaderEpoch.rawValue), "
@@ -72,23 +73,23 @@ public final class Checker {
 
     private let timeline: Timeline
 
-    /// Rules that were broken, in the order in which that was seen.
+    /// The violations, in the order in which they were detected.
     public var violations: [Violation] { book.list }
 
-    /// Terms that had a leader.
+    /// The number of terms that had a leader.
     public var leaderCount: Int { quorum.leaders.count }
 
-    /// What is still missing from a cluster in which all is well, as its metadata says; nil if nothing is.
+    /// The reason why the cluster is not fully healthy according to its metadata, or nil if it is healthy.
     public var want: String? { metadata.want }
 
-    /// Whether the metadata names partitions that have no leader, all of which `broker` led last.
+    /// Returns whether some partitions are leaderless and `broker` was the last leader of all of them.
     public func lacksLeader(since broker: BrokerID) -> Bool { metadata.lacksLeader(since: broker) }
 
     public func report(_ rule: Rule, _ cause: String) { book.report(rule, cause) }
 
     // MARK: Nodes and their disks
 
-    /// A node whose disk is looked at.
+    /// Registers a node's disk for checking.
     public func watch(
         _ node: BrokerID, _ disk: SimulatedDisk, _ directoryID: DirectoryID,
         _ directories: [String] = [SimulatedNode.dataDirectory]
@@ -97,12 +98,12 @@ public final class Checker {
         disks.add(node, disk, directoryID)
     }
 
-    /// A node's disk has lost what was durable on it: it is not held to its promises until the controller
-    /// has struck it off.
+    /// Records that a node's disk lost durable data. The node is exempt from the durability checks until the controller
+    /// removes it from the ISR and ELR.
     public func excuse(_ node: BrokerID) { partitions.excuse(node) }
 
-    /// A node's disk was exchanged, for one that may be empty, and the one it had is `former`. The node is not held to
-    /// its promises until the controller has struck it off.
+    /// Records that a node's disk `former` was replaced by `disk`, which may be empty. The node is exempt from the
+    /// durability checks until the controller removes it from the ISR and ELR.
     public func diskExchanged(
         _ node: BrokerID, _ former: SimulatedDisk, for disk: SimulatedDisk,
         _ directoryID: DirectoryID
@@ -111,43 +112,44 @@ public final class Checker {
         partitions.excuse(node)
     }
 
-    /// A node's disk lies about syncs: what was written there is taken for durable. It must not lose power.
+    /// Records that a node's disk ignores fsync. The checker then treats all written data as durable, so the node must
+    /// not lose power.
     public func distrust(_ node: BrokerID) { disks.distrust(node) }
 
-    /// Where a bit may be forgotten of a node's replica, because all others have what it holds there.
+    /// Returns the batches of a node's replica that are safe to corrupt, because all other replicas have them.
     public func repairable(_ place: TopicPartition, on node: BrokerID) -> [SealedBatch] {
         metadata.key(of: place).map { partitions.repairable($0, on: node) } ?? []
     }
 
-    /// A node's disk has forgotten a bit of a partition, which is to be got back from others.
+    /// Records that a bit of a node's replica was flipped. The node must repair it from other replicas.
     public func noteDamage(of place: TopicPartition, on node: BrokerID) {
         if let key = metadata.key(of: place) { partitions.noteDamage(key, on: node) }
     }
 
-    /// What of these is damaged and was not got back; nil if nothing is.
+    /// Describes unrepaired corruption in these partitions. Returns nil if there is none.
     public func damage(of places: [TopicPartition]) -> String? {
         partitions.damage(of: places.compactMap { metadata.key(of: $0) })
     }
 
-    /// Retention keeps so many bytes of each of the topic's partitions.
+    /// Records the topic's `retention.bytes`, the amount of data that each partition must retain.
     func keeps(_ bytes: Int, of topic: Identifier) { partitions.retained[topic] = bytes }
 
-    /// Somebody asks to delete records.
+    /// Records that a client requested the deletion of records below `offset`.
     func mayDelete(_ place: TopicPartition, upTo offset: Offset) {
         partitions.deletions[place] = max(partitions.deletions[place] ?? .zero, offset)
     }
 
-    /// Up to where all of a partition is committed.
+    /// Returns the offset below which all records of the partition are committed.
     func committedEnd(of place: TopicPartition) -> Offset {
         metadata.key(of: place).map { partitions.committedEnd(of: $0) } ?? .zero
     }
 
-    /// The highest offset at which a log of a partition was seen to begin.
+    /// Returns the highest log start offset observed on any replica of the partition.
     func highestStart(of place: TopicPartition) -> Offset {
         metadata.key(of: place).flatMap { partitions.tracks[$0]?.committed.start } ?? .zero
     }
 
-    /// Who is in sync by the newest that the controller has committed, the leader last.
+    /// Returns the ISR that the controller committed most recently, with the leader last.
     func inSync(_ place: TopicPartition) -> [BrokerID] {
         metadata.key(of: place).map { inSync($0) } ?? []
     }
@@ -159,16 +161,16 @@ public final class Checker {
         return state.isr.filter { $0 != leader } + [leader]
     }
 
-    /// How many voters the quorum has.
+    /// Sets the number of voters in the quorum.
     public func voters(_ count: Int) { votes.voterCount = count }
 
-    // MARK: The nodes' states, after each turn of their loops
+    // MARK: Node state, observed after each loop turn
 
     public func observe(
         _ facts: QuorumFacts, of life: Life, voters: () -> [ReplicaKey]
     ) {
         electionFiles.look(at: life.node)
-        // Mostly nothing has changed. Leaders are looked at all the time, for they must step down in time.
+        // Skip unchanged state, which is the common case. Always check leaders, because they must step down in time.
         let sight = QuorumSight(life: life, facts: facts, heardCount: votes.heardCount)
         guard facts.isLeader || quorumSights[life.node] != sight else { return }
         quorumSights[life.node] = sight
@@ -187,21 +189,22 @@ public final class Checker {
         }
     }
 
-    /// What a loop of a node goes by, and its metadata, which is only asked for if it is news.
+    /// Observes the lease and metadata state of one of a node's loops. `image` is called only if the metadata is new.
     ///
-    /// - Returns: whether the node is fenced and may not know: what it leads wants a look (`checkLease`).
+    /// - Returns: True if the node is fenced but still holds a lease. The caller must then pass its replicas to
+    ///   `checkLease`.
     public func observe(
         _ standing: StandingFacts, of node: BrokerID, image: () -> MetadataImage?
     ) -> Bool {
         leases.observe(standing, of: node, image: image)
     }
 
-    /// A replica on a loop that goes by its lease, of a node that is fenced.
+    /// Checks a replica on a loop that still holds a lease although its node is fenced.
     public func checkLease(_ facts: ReplicaFacts, of node: BrokerID) {
         leases.check(facts, of: node)
     }
 
-    /// Who was last seen to lead a partition, and in which epoch; nil if nobody was.
+    /// Returns the partition's most recently observed leader and leader epoch, or nil if no leader was observed.
     public func leadership(of place: TopicPartition) -> EpochProbe.Leadership? {
         guard let key = metadata.key(of: place), let seen = partitions.newestReign(of: key) else {
             return nil
@@ -216,36 +219,36 @@ public final class Checker {
         return log?.records(in: .zero..<Offset(.max)).map { $0.value?.utf8 ?? "" } ?? []
     }
 
-    /// Which topic has that name now, or had it last.
+    /// Returns the partition's key in the topic that has this name now or had it last.
     func key(of place: TopicPartition) -> PartitionKey? { metadata.key(of: place) }
 
-    /// Who was fenced as the last leader of a partition, and replaced, and has not heard of it; nil if nobody.
+    /// Returns the previous leader if it was fenced and replaced but still acts as leader. Otherwise returns nil.
     func replacedLeader(of key: PartitionKey) -> (node: BrokerID, epoch: LeaderEpoch)? {
         partitions.replacedLeader(of: key).flatMap { leases.isFenced($0.node) ? $0 : nil }
     }
 
-    /// Calls `body` when a log of a node was cut: a good moment for its power to fail.
+    /// Calls `body` when a node truncates a log. This is a good time to inject a power loss.
     func whenLogIsCut(_ body: @escaping (BrokerID) -> Void) { partitions.whenCut = body }
 
-    /// Calls `body` when a leader of the quorum has written who votes from now on, and nobody else has that yet.
+    /// Calls `body` when the quorum leader has appended a new voter set that is not yet replicated.
     func whenVotersAreWritten(_ body: @escaping (BrokerID) -> Void) {
         quorum.whenVotersAreWritten = body
     }
 
-    /// Calls `body` when the leader of a partition asks a coordinator to keep what members of a share group have said:
-    /// a good moment for one of them to die.
+    /// Calls `body` when a partition leader sends WriteShareGroupState to the share coordinator. This is a good time to
+    /// crash either of them.
     func whenShareStateIsSent(
         _ body: @escaping (_ leader: BrokerID, _ coordinator: BrokerID) -> Void
     ) {
         shareTap?.whenStateIsSent = body
     }
 
-    // MARK: The quorum's words
+    // MARK: Quorum messages
 
-    /// Calls `body` when a voter's vote for another is heard: a good moment to crash the voter.
+    /// Calls `body` when a candidate receives a granted vote. This is a good time to crash the voter.
     func whenVoteIsGranted(_ body: @escaping (BrokerID) -> Void) { votes.whenGranted = body }
 
-    /// A vote that was heard, kept in such a directory of the node; nil: in its present one.
+    /// Records an observed vote. `directoryID` is the voter's directory, and nil means its current one.
     public func heard(
         _ node: BrokerID, _ directoryID: DirectoryID? = nil, votesFor candidate: BrokerID,
         in term: Int32
@@ -253,16 +256,16 @@ public final class Checker {
         votes.heard(node, directoryID, votesFor: candidate, in: term)
     }
 
-    // MARK: The clients' side
+    // MARK: Client observations
 
-    /// Notes in `book` what members of a share group and leaders say to each other.
+    /// Records the requests and responses between share consumers and partition leaders in `book`.
     func listen(for book: ShareBook) {
         shareTap = ShareTap(book, now: { [timeline] in timeline.now }) { [partitions] key in
             partitions.newestReign(of: key).map { ShareBook.Reign(node: $0.node, epoch: $0.epoch) }
         }
     }
 
-    /// `acks=all` acknowledged a record.
+    /// Checks that a record acknowledged with `acks=all` is committed.
     public func acknowledged(_ offset: Offset, of place: TopicPartition) {
         guard let end = missedEnd(offset, of: place) else { return }
         report(
@@ -270,7 +273,7 @@ public final class Checker {
             "\(place)@\(offset.rawValue) is acknowledged, committed is \(end.rawValue)")
     }
 
-    /// A reader was given a record.
+    /// Checks that a record returned to a consumer is committed.
     public func wasRead(_ offset: Offset, of place: TopicPartition) {
         guard let end = missedEnd(offset, of: place) else { return }
         report(
@@ -278,9 +281,9 @@ public final class Checker {
             "\(place)@\(offset.rawValue) was read, committed is \(end.rawValue)")
     }
 
-    /// A leader was asked where its partition ends.
+    /// Checks the latest offset that a leader returned for its partition.
     ///
-    /// - Parameter acknowledged: the end of what was acknowledged before it was asked.
+    /// - Parameter acknowledged: The end offset of the records acknowledged before the request was sent.
     public func toldEnd(
         _ end: Offset, of leadership: EpochProbe.Leadership, acknowledged: Offset
     ) {
@@ -290,17 +293,17 @@ public final class Checker {
         if end > committed {
             report(.endsAreCurrent, "\(said), committed is \(committed.rawValue)")
         }
-        // Who was replaced and has not heard of it knows nothing of what others acknowledge.
+        // A stale leader cannot know about the records that its successor acknowledged.
         guard end < acknowledged, self.leadership(of: place)?.epoch == leadership.epoch else {
             return
         }
         report(.endsAreCurrent, "\(said), and \(acknowledged.rawValue) was acknowledged before")
     }
 
-    /// Where what is committed ends, if that is not beyond `offset`.
+    /// Returns the committed end offset if the record at `offset` is not committed. Otherwise returns nil.
     private func missedEnd(_ offset: Offset, of place: TopicPartition) -> Offset? {
         guard let key = metadata.key(of: place), !partitions.isVolatile(key) else { return nil }
-        // A leader commits until it hears that its topic is deleted, and is not followed any more.
+        // A leader keeps committing until it applies the topic deletion, but the checker no longer tracks it.
         guard partitions.tracks[key]?.isDeleted != true else { return nil }
         let end = partitions.committedEnd(of: key)
         return end <= offset ? end : nil

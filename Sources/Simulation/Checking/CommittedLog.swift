@@ -1,32 +1,31 @@
 internal import Model
 
-/// What is committed of a log, as the one who committed it had it: the truth for all others.
+/// The committed part of a log, as read from the leader that committed it. All replicas are compared against it.
 struct CommittedLog {
     private var prints: [BatchPrint] = []
-    /// The records, if logs may be compacted: then batches need not stay what they were.
+    /// The individual records of a compacted log, whose batches the cleaner may rewrite. Nil for other logs.
     private var records: CommittedRecords?
 
-    /// What lies below was given up, by whoever was first: nobody must have it, and what somebody has there is no
-    /// part of its log any more.
+    /// The highest log start offset of any replica. Data below it is neither required nor compared.
     var start = Offset.zero
     var end: Offset { max(prints.last?.nextOffset ?? .zero, unseenEnd) }
-    /// What lies below was given up in the turn in which it was committed.
+    /// Records below this offset were deleted in the same turn that committed them, so the checker never read them.
     var unseenEnd = Offset.zero
     /// Epoch of the last batch.
     var lastEpoch: LeaderEpoch? { prints.last?.leaderEpoch }
 
-    /// How far each leader committed, by its epoch.
+    /// The offset up to which each leader committed, by leader epoch.
     private var ends: [(epoch: LeaderEpoch, end: Offset)] = []
 
-    /// What a leader of `epoch` must have, as far as it was committed in that epoch or before: an old leader that
-    /// learns late of its election has nothing of its successors, nor what they have committed of their predecessors.
+    /// Returns the end offset committed in `epoch` or earlier, which the leader of `epoch` must have. A leader that
+    /// learns of its election late may lack whatever its successors committed, including records from earlier epochs.
     func end(through epoch: LeaderEpoch) -> Offset {
         ends.lazy.filter { $0.epoch <= epoch }.map(\.end).max() ?? .zero
     }
 
-    /// A leader of `epoch` has committed `more`.
+    /// Appends batches that the leader of `epoch` committed.
     ///
-    /// - Parameter moreRecords: those in the batches, if the log is compacted.
+    /// - Parameter moreRecords: The records in those batches, if the log is compacted.
     mutating func append(
         _ more: [BatchPrint], in epoch: LeaderEpoch, records moreRecords: [RecordPrint]? = nil
     ) {
@@ -39,20 +38,20 @@ struct CommittedLog {
         ends.append((epoch, end))
     }
 
-    /// What was committed without a promise may be gone.
+    /// Discards batches from `offset` onward. Batches committed without an fsync can legitimately be lost.
     mutating func forget(from offset: Offset) {
         prints.removeLast(prints.count - prints.firstIndex(endingAfter: offset))
         ends = ends.map { ($0.epoch, min($0.end, end)) }
     }
 
-    /// How `log` differs from what is committed in `range`; nil if it does not.
+    /// Describes how `log` differs from the committed batches in `range`. Returns nil if they match.
     func difference(from log: DiskLog, in range: Range<Offset>) -> String? {
         let (from, to) = (max(range.lowerBound, start), min(range.upperBound, end))
         guard from < to else { return nil }
         let wanted = from..<to
         if let records { return records.difference(from: log, in: wanted) }
         let found = log.prints(in: wanted)
-        // What lies before the log's own start has gone with a snapshot.
+        // Batches below the log's own start offset were replaced by a snapshot.
         var index = prints.firstIndex(endingAfter: max(wanted.lowerBound, log.start))
         for print in found {
             guard index < prints.count, prints[index] == print else {

@@ -2,16 +2,16 @@ internal import Bytes
 internal import Model
 internal import Records
 
-/// One record of a log, by what tells it from all others.
+/// A fingerprint that identifies one record of a log.
 struct RecordPrint: Equatable {
     let offset: Offset
     let key: SharedBytes?
-    /// Nil of a tombstone.
+    /// The record's value, or nil for a tombstone.
     let value: SharedBytes?
 }
 
-/// What is committed of a log that is compacted, record by record: of each key the newest must stay, and what stays
-/// must be what it was.
+/// The committed records of a compacted log. A replica must retain the latest record of each key, and every record that
+/// it retains must be unchanged.
 struct CommittedRecords {
     private var records: [RecordPrint] = []
     private var newest: [SharedBytes: Offset] = [:]
@@ -21,7 +21,7 @@ struct CommittedRecords {
         for record in more { if let key = record.key { newest[key] = record.offset } }
     }
 
-    /// How `log` is no compaction of what is committed in `range`; nil if it is one.
+    /// Describes why `log` is not a valid compaction of the committed records in `range`. Returns nil if it is valid.
     func difference(from log: DiskLog, in range: Range<Offset>) -> String? {
         let found = log.records(in: range)
         guard log.compactedEnd >= range.upperBound else {

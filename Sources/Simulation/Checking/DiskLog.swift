@@ -2,26 +2,26 @@ internal import Bytes
 public import Model
 internal import Records
 
-/// The batches of a log as they lie on a disk, read from the segment files and kept up with what changes in them,
-/// so that looking costs what is new.
+/// The checker's view of a log, parsed from the segment files on a simulated disk. It is updated incrementally, so the
+/// cost of a check is proportional to what changed.
 final class DiskLog {
     enum Depth {
-        /// What the node's process would read.
+        /// The content that the node's process would read.
         case seen
-        /// What a power loss leaves for certain.
+        /// The content that is guaranteed to survive a power loss.
         case durable
     }
 
     private struct SegmentPrints {
-        /// Under which it would be found after a restart.
+        /// The file name under which the segment would be found after a restart.
         let name: String
         let base: Offset
         let file: DiskFile
         var prints: [BatchPrint] = []
-        /// Where each batch ends in the file.
+        /// The end position of each batch in the file.
         var ends: [Int] = []
 
-        /// Next offset after the last batch; before there is one, that which the file is named after.
+        /// The offset after the last batch, or the base offset if the segment is empty.
         var end: Offset { prints.last?.nextOffset ?? base }
     }
 
@@ -31,29 +31,29 @@ final class DiskLog {
     private var directory: DiskDirectory?
     private var version: Int?
     private var segments: [SegmentPrints] = []
-    /// The first segments, of which nothing changes any more: all that was written to them is durable, and others
-    /// follow. A disk that was damaged is looked at anew.
+    /// The number of leading segments that are closed and fully durable, which `refresh` skips. It is reset when the
+    /// disk is corrupted.
     private var quietCount = 0
     private var damageCount = 0
 
-    /// - Parameter path: the partition's directory.
+    /// - Parameter path: The partition's directory.
     init(_ disk: SimulatedDisk, _ path: String, _ depth: Depth) {
         self.disk = disk
         self.path = path
         self.depth = depth
     }
 
-    /// First offset the log may hold: its first file is named so, or, while it has none, the snapshot it goes
-    /// on from. What lies below went with a snapshot.
+    /// The lowest offset that the log can hold: the base offset of its first segment or, if it has none, the end offset
+    /// of its latest snapshot. Lower offsets were replaced by a snapshot.
     private(set) var start = Offset.zero
 
-    /// Next offset after the last whole batch.
+    /// The offset after the last complete batch.
     var end: Offset { segments.last { !$0.prints.isEmpty }?.prints.last?.nextOffset ?? .zero }
 
-    /// Where the last segment ends: further than the last batch, where compaction left nothing at the end.
+    /// The end offset of the last segment. It exceeds `end` if compaction removed the trailing batches.
     var compactedEnd: Offset { segments.last?.end ?? .zero }
 
-    /// The batches with offsets in `range`, as of now.
+    /// Returns the fingerprints of the batches that currently overlap `range`.
     func prints(in range: Range<Offset>) -> [BatchPrint] {
         refresh()
         guard !range.isEmpty else { return [] }
@@ -68,7 +68,7 @@ final class DiskLog {
         return found
     }
 
-    /// The batches themselves, those that begin in `range`.
+    /// Returns the batches whose base offset is in `range`.
     func batches(in range: Range<Offset>) -> [RecordBatchView] {
         refresh()
         var found: [RecordBatchView] = []
@@ -102,20 +102,20 @@ final class DiskLog {
                         RecordPrint(offset: record.offset, key: record.key, value: record.value))
                 }
             } catch {
-                // A batch whose records cannot be read has none: they are missed.
+                // Skip a batch that cannot be decoded. The comparison then reports its records as missing.
                 continue
             }
         }
         return found
     }
 
-    /// Bytes of the segments that begin at `offset` or behind it.
+    /// Returns the total size of the segments whose base offset is at least `offset`.
     func byteCount(from offset: Offset) -> Int {
         refresh()
         return segments.filter { $0.base >= offset }.reduce(0) { $0 + $1.file.content.size }
     }
 
-    /// The batches of segments that are closed, each with its place on the disk.
+    /// Returns the batches of all closed segments, each with its location on disk.
     func sealed() -> [SealedBatch] {
         refresh()
         var found: [SealedBatch] = []
@@ -131,7 +131,7 @@ final class DiskLog {
         return found
     }
 
-    // MARK: Keeping up
+    // MARK: Incremental updates
 
     func refresh() {
         let found = disk.directory(at: path)
@@ -157,8 +157,7 @@ final class DiskLog {
         let named = rows.filter { $0.kind == .log }
         start = named.first?.base ?? rows.last { $0.kind == .snapshot }?.base ?? .zero
         segments = prints(of: named)
-        // Segments that were rewritten and wait for their names take the place of what they were made from, as they
-        // do at a restart.
+        // Rewritten `.swap` segments replace their source segments, as they do during log recovery.
         let limit = rows.first { $0.kind == .cleaned }?.base ?? Offset(.max)
         for var swap in prints(of: rows.filter { $0.kind == .swap && $0.base < limit }) {
             Self.read(&swap, depth)
@@ -168,7 +167,7 @@ final class DiskLog {
         }
     }
 
-    /// What is known of these files already is kept.
+    /// Returns a segment for each row, and reuses the fingerprints of files that were already parsed.
     private func prints(of rows: [SegmentNames.Row]) -> [SegmentPrints] {
         var place = 0
         return rows.map { row in
@@ -198,31 +197,31 @@ final class DiskLog {
         while place < rest.count {
             do throws(RecordBatchError) {
                 let batch = try RecordBatchView(rest, at: place)
-                // A torn write may have cut the offset, which the checksum does not cover.
+                // A torn write may have corrupted the base offset, which the CRC does not cover.
                 guard batch.baseOffset >= segment.end else { return }
                 place += batch.sizeInBytes
                 position += batch.sizeInBytes
                 segment.prints.append(BatchPrint(batch))
                 segment.ends.append(position)
             } catch {
-                // A tail that is not whole is no part of the log.
+                // An incomplete batch at the tail is not part of the log.
                 return
             }
         }
     }
 }
 
-/// A batch in a segment that is closed.
+/// The location of a batch in a closed segment.
 public struct SealedBatch: Sendable {
-    /// Of the segment's file.
+    /// The path of the segment file.
     public let path: String
-    /// Where it lies there.
+    /// The batch's byte range in that file.
     public let bytes: Range<Int>
     public let offsets: Range<Offset>
 }
 
 extension [BatchPrint] {
-    /// The first batch that reaches beyond `offset`.
+    /// Returns the index of the first batch whose next offset is greater than `offset`.
     func firstIndex(endingAfter offset: Offset) -> Int {
         firstIndexAfter { $0.nextOffset > offset }
     }

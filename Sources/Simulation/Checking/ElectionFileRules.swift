@@ -2,7 +2,7 @@ internal import Bytes
 internal import Model
 internal import Raft
 
-/// What is durable of `quorum-state` on each disk: looked at whenever the file on the platter is another.
+/// The invariants of each node's durable `quorum-state` file. They are checked whenever the file is replaced.
 final class ElectionFileRules {
     private static let path = "\(SimulatedNode.dataDirectory)/__cluster_metadata-0"
     private static let name = "quorum-state"
@@ -16,7 +16,7 @@ final class ElectionFileRules {
     private let violations: Violations
     private let disks: NodeDisks
     private var seen: [BrokerID: Seen] = [:]
-    /// When each node's disk was looked at last, by its names: the file is replaced, never changed.
+    /// Each disk's `durableNamesVersion` at the last check. The file is always replaced, never modified in place.
     private var looked: [BrokerID: Int] = [:]
 
     init(_ disks: NodeDisks, _ violations: Violations) {
@@ -51,7 +51,7 @@ final class ElectionFileRules {
             return violations.report(
                 .termsOnDiskNeverFall, "\(said), now it is \(state.term.rawValue)")
         }
-        // Who knows the term's leader need not know for whom it voted.
+        // A voter that knows the term's leader does not have to remember its vote.
         guard state.term == before.state.term, state.leader == nil else { return }
         guard let voted = before.state.voted, state.voted != voted else { return }
         violations.report(

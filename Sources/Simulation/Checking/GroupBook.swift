@@ -1,23 +1,24 @@
 public import Model
 
-/// What members of one group were given, read and committed: the rules of groups are judged here.
+/// The history of one consumer group's assignments, reads and offset commits. It checks the group invariants.
 ///
 /// Members run on hosts without faults, and a member that crashes is removed from the history at once. A session can
-/// therefore expire only during a broker outage that lasts as long as the session timeout: see `sessionsMayHaveExpired`.
+/// therefore expire only during a broker outage that lasts as long as the session timeout: see
+/// `sessionsMayHaveExpired`.
 public final class GroupBook {
     private let report: (Rule, String) -> Void
     let timeline: Timeline
     private var owners: [TopicPartition: Int] = [:]
     /// The highest offset whose commit was acknowledged.
     private var kept: [TopicPartition: Offset] = [:]
-    /// Partitions that were given to somebody who has not read from them yet.
+    /// Partitions whose new owner has not read from them yet.
     private var isFresh: Set<TopicPartition> = []
     private var reached: [TopicPartition: Offset] = [:]
     /// Members that the coordinator may have expelled without their knowledge.
     private var possiblyExpelled: Set<Int> = []
-    /// Acknowledged commits.
+    /// The number of acknowledged offset commits.
     public private(set) var commitCount = 0
-    /// Partitions that were given to somebody.
+    /// The total number of partitions assigned to members over the run.
     public private(set) var assignmentCount = 0
 
     public init(_ timeline: Timeline, report: @escaping (Rule, String) -> Void) {
@@ -25,17 +26,17 @@ public final class GroupBook {
         self.report = report
     }
 
-    /// Partitions that have an owner.
+    /// The number of partitions that have an owner.
     public var ownedCount: Int { owners.count }
 
-    /// How many each owner has, fewest first.
+    /// The number of partitions that each owner has, in ascending order.
     public var shares: [Int] {
         var counts: [Int: Int] = [:]
         for owner in owners.values { counts[owner, default: 0] += 1 }
         return counts.values.sorted()
     }
 
-    /// How far the group has read a partition.
+    /// Returns the highest position that any member has reached in the partition.
     public func position(of place: TopicPartition) -> Offset { reached[place] ?? .zero }
 
     public func assigned(_ partitions: [TopicPartition], to member: Int) {
@@ -52,12 +53,13 @@ public final class GroupBook {
         }
     }
 
-    /// Records that an outage has lasted for a whole session timeout. The coordinator may now reassign the partitions of a
-    /// member that could not reach it, while that member still reads them. Kafka's group protocols fence the commits of
-    /// such a member and not its reads, so each current owner is exempt from exclusive ownership until its next assignment.
+    /// Records that an outage has lasted for a whole session timeout. The coordinator may now reassign the partitions
+    /// of a member that could not reach it, while that member still reads them. Kafka's group protocols fence the
+    /// commits of such a member and not its reads, so each current owner is exempt from exclusive ownership until its
+    /// next assignment.
     func sessionsMayHaveExpired() { possiblyExpelled.formUnion(owners.values) }
 
-    /// A member keeps copies of what others work on, never of what it works on itself.
+    /// Checks a member's standby assignment. A member must not be both active and standby for a partition.
     public func copied(_ partitions: [TopicPartition], by member: Int) {
         for place in partitions where owners[place] == member {
             report(.groupOwnersAreAlone, "member \(member) has \(place) and a copy of it")
@@ -89,7 +91,7 @@ public final class GroupBook {
                 )
             }
         }
-        // Commits that were not answered may count too; beyond what anybody has read nothing can.
+        // An unacknowledged commit may have taken effect, but no commit can exceed the highest position read.
         let most = reached[place] ?? .zero
         if first > most {
             report(

@@ -1,8 +1,8 @@
 public import Model
 
-/// What the clients of one topic did and saw.
+/// The history of the records produced to and consumed from one topic. It checks the client-visible invariants.
 public final class History {
-    /// A record as the workload names it: which producer sent it as its how many-th to a partition.
+    /// The value of a workload record: its producer, its partition and its index among that producer's records there.
     public struct Value: Hashable, Sendable, CustomStringConvertible {
         public let producer: Int
         public let partition: Int32
@@ -16,7 +16,7 @@ public final class History {
             self.index = index
         }
 
-        /// Reads what `description` wrote.
+        /// Parses the format that `description` produces.
         public init?(_ text: String) {
             var bytes = text.utf8.makeIterator()
             guard let producer = Self.number(&bytes, upTo: UInt8(ascii: "/")),
@@ -26,7 +26,8 @@ public final class History {
             self.init(producer: producer, partition: Int32(clamping: partition), index: index)
         }
 
-        /// Byte by byte: every record is read several times.
+        /// Parses a decimal number directly from the bytes. This is a hot path, because every record is read several
+        /// times.
         private static func number(
             _ bytes: inout String.UTF8View.Iterator, upTo end: UInt8?
         ) -> Int? {
@@ -46,17 +47,18 @@ public final class History {
         let offset: Offset
     }
 
-    /// What is acknowledged or read may be lost with a disk's cache: the topic asks for no sync.
+    /// True if the topic does not fsync before it acknowledges, so a power loss may lose acknowledged or consumed
+    /// records.
     public let isVolatile: Bool
-    /// How many keys a producer's records of a partition have, if the topic is compacted: only the newest of each must
-    /// stay. Every fifth record has a key of its own beside them, so that some stay for ever.
+    /// For a compacted topic, the number of keys per producer and partition. Only the latest record of each key must be
+    /// retained. Every fifth record has a unique key instead, so that some records are never compacted away.
     public let keyCount: Int?
-    /// What lies at the beginning of the partitions may be gone.
+    /// True if records at the start of a partition may have been deleted.
     public let losesOld: Bool
     private let report: (Rule, String) -> Void
     private var kinds: [Int: ProducerKind] = [:]
     private var sent: Set<Value> = []
-    /// What must be kept, in the order of acknowledgement.
+    /// The records that must not be lost, in acknowledgement order.
     private var promised: [(slot: Slot, value: Value)] = []
     private var promises: [Slot: Value] = [:]
     private var lastPromised: [TopicPartition: Offset] = [:]
@@ -64,7 +66,7 @@ public final class History {
     private var lastRead: [TopicPartition: Offset] = [:]
     private(set) var acknowledgedTotal = 0
     public private(set) var failedCount = 0
-    /// When the last acknowledgement came.
+    /// The time of the most recent acknowledgement.
     public private(set) var lastAcknowledgement = Instant.zero
     private var lastAcknowledgements: [TopicPartition: Instant] = [:]
     /// The longest time between two acknowledgements of the same partition.
@@ -112,21 +114,21 @@ public final class History {
 
     public func noteFailed() { failedCount += 1 }
 
-    /// The gap between acknowledgements is measured from here on.
+    /// Restarts the measurement of `longestGap`.
     public func forgetGap() {
         longestGap = .zero
         lastAcknowledgement = .zero
         lastAcknowledgements = [:]
     }
 
-    // MARK: Readers
+    // MARK: Consumers
 
     /// Returns the offset after the last record that the consumer has received from a partition.
     func readEnd(of place: TopicPartition) -> Offset { lastRead[place]?.next ?? .zero }
 
-    /// A reader was given a record.
+    /// Checks and stores a record that a consumer received.
     ///
-    /// - Parameter givenUp: below this some replica has given up the partition's records.
+    /// - Parameter givenUp: The highest log start offset of any replica of the partition.
     public func noteRead(
         _ text: String, at offset: Offset, of place: TopicPartition, givenUp: Offset = .zero
     ) {
@@ -141,7 +143,7 @@ public final class History {
         lastRead[place] = offset
     }
 
-    /// A reader was given a record that others may have read long ago.
+    /// Checks and stores a record that other consumers may have read earlier. The offset order is not checked.
     func noteReadAgain(_ text: String, at offset: Offset, of place: TopicPartition) {
         checkSent(text, offset, place)
         guard !isVolatile else { return }
@@ -154,7 +156,7 @@ public final class History {
         reads[slot] = text
     }
 
-    /// - Returns: what the text names, if it was sent.
+    /// - Returns: The parsed value, or nil if no producer sent it to this partition.
     @discardableResult
     private func checkSent(
         _ text: String, _ offset: Offset, _ place: TopicPartition
@@ -166,17 +168,17 @@ public final class History {
         return nil
     }
 
-    /// What a reader must have reached to have seen everything that was promised.
+    /// Returns the offset that a consumer must reach to have read every record that must not be lost.
     public func end(of place: TopicPartition) -> Offset { lastPromised[place]?.next ?? .zero }
 
-    /// Where what was acknowledged lies in a partition.
+    /// Returns the offsets of the partition's acknowledged records that must not be lost.
     func promisedOffsets(of place: TopicPartition) -> [Offset] {
         promised.filter { $0.slot.place == place }.map(\.slot.offset)
     }
 
-    // MARK: Judging
+    // MARK: Final verification
 
-    /// Compares with what was read of every partition from its beginning on, after all was over.
+    /// Verifies the history against a full read of every partition at the end of the run.
     public func judge(_ read: [TopicPartition: [(offset: Offset, text: String)]]) {
         var found: [Slot: String] = [:]
         for place in read.keys.sorted() {
@@ -219,12 +221,12 @@ public final class History {
         return Key(place: place, producer: value.producer, number: number)
     }
 
-    /// The key of a producer's `index`-th record of a partition; nil if the records have none.
+    /// Returns the key of a producer's `index`-th record in a partition, or nil if the records have no keys.
     func keyNumber(of index: Int) -> Int? {
         keyCount.map { index % 5 == 4 ? $0 + index : index % $0 }
     }
 
-    /// Where the newest record of each key is, of a topic that is compacted.
+    /// Returns the offset of the latest record of each key in a compacted topic.
     private func newest(of found: [Slot: String]) -> [Key: Offset] {
         var newest: [Key: Offset] = [:]
         for (slot, text) in found {
@@ -234,7 +236,7 @@ public final class History {
         return newest
     }
 
-    /// Whether compaction may have taken a record away.
+    /// Returns whether a missing record has a later record with the same key, so compaction may have removed it.
     private func isSuperseded(
         _ text: String, _ slot: Slot, _ found: [Slot: String], _ newest: [Key: Offset]
     ) -> Bool {

@@ -2,19 +2,20 @@ internal import Broker
 internal import Metadata
 internal import Model
 
-/// Who answers for a leadership with its own word alone must not have been fenced and replaced.
+/// The lease invariant: a leader that was fenced and replaced must not still hold the lease that lets it respond
+/// without its followers.
 final class LeaseRules {
     private let violations: Violations
-    /// The metadata as the loop knows it that has read farthest.
+    /// The newest metadata image observed on any loop.
     private var newest = MetadataImage()
-    /// Whom it fences, with their registrations.
+    /// The brokers that are fenced in that image, with their broker epochs.
     private var fenced: [BrokerID: BrokerEpoch] = [:]
 
     init(_ violations: Violations) { self.violations = violations }
 
-    /// What a loop goes by.
+    /// Observes the lease and metadata state of one loop.
     ///
-    /// - Returns: whether it trusts a lease while its node is fenced.
+    /// - Returns: True if the loop holds a lease while its node is fenced.
     func observe(
         _ standing: StandingFacts, of node: BrokerID, image: () -> MetadataImage?
     ) -> Bool {
@@ -28,10 +29,10 @@ final class LeaseRules {
         return standing.hasLease && !fenced.isEmpty && fenced[node] == standing.epoch
     }
 
-    /// Whether the newest metadata says so.
+    /// Returns whether the node is fenced in the newest metadata.
     func isFenced(_ node: BrokerID) -> Bool { fenced[node] != nil }
 
-    /// - Parameter facts: of a replica on such a loop.
+    /// - Parameter facts: The state of a replica on a loop for which `observe` returned true.
     func check(_ facts: ReplicaFacts, of node: BrokerID) {
         guard facts.isLeader, let state = newest.partition(facts.key) else { return }
         guard state.leaderEpoch > facts.leaderEpoch else { return }

@@ -4,10 +4,10 @@ internal import Model
 internal import Records
 internal import Wire
 
-/// The rules of the metadata as nodes have applied it. What is applied is committed, so the first node that
-/// shows an offset shows it for all.
+/// The invariants of the metadata images that nodes have applied. Nodes apply only committed records, so the first
+/// image observed at an offset is the reference for all nodes.
 final class MetadataRules {
-    /// Images that are kept for comparison.
+    /// The maximum number of images retained for comparison.
     static let imagesMax = 400
 
     private let violations: Violations
@@ -16,14 +16,14 @@ final class MetadataRules {
     private var newest = Offset.none
     private var wantKnownAt: Offset?
     private var knownWant: String?
-    /// The newest that any node has shown.
+    /// The newest image observed on any node.
     private var latest = MetadataImage()
     private var states: [PartitionKey: [PartitionEpoch: PartitionImage]] = [:]
     private var keys: [TopicPartition: PartitionKey] = [:]
     private var applied: [BrokerID: Offset] = [:]
-    /// What the committed records make, one by one, replayed here.
+    /// The checker's own image, built by replaying the committed records one at a time.
     private var truth = MetadataImage()
-    /// Called for each state of a partition that was not known before, with its name.
+    /// Called with the partition's key and name for each partition state that was not seen before.
     var changed: (PartitionKey, TopicPartition, PartitionImage) -> Void = { _, _, _ in }
 
     /// Called for each topic whose deletion was committed.
@@ -31,9 +31,9 @@ final class MetadataRules {
 
     init(_ violations: Violations) { self.violations = violations }
 
-    /// The quorum has committed more. A node shows what it has applied once in a turn; here each state of a partition
-    /// is seen, those too that all nodes pass over. But a batch is applied whole: what lies between its records
-    /// nobody goes by.
+    /// Replays newly committed batches. Nodes are observed only once per turn, so this replay also finds partition
+    /// states that every node skips. Batches are applied atomically, so `changed` is not called for intermediate states
+    /// within a batch.
     func committed(_ batches: [RecordBatchView]) {
         do {
             for batch in batches where !batch.isControl {
@@ -58,7 +58,7 @@ final class MetadataRules {
         }
     }
 
-    /// The partitions of which a state is new.
+    /// Records the partition states that `change` produced, and returns the partitions whose state is new.
     private func replayed(_ change: MetadataChange) -> [PartitionKey] {
         if case .topicDeleted(let topic) = change { deleted(topic.id) }
         let keys: [PartitionKey] =
@@ -90,7 +90,7 @@ final class MetadataRules {
             return
         }
         keep(content, at: offset)
-        // A node shows what it has applied once in a turn, so another may show states that it passed over.
+        // Nodes are observed once per turn, so a lagging node may expose states that another node skipped.
         let isNewest = offset > newest
         newest = max(newest, offset)
         let fenced = image.allBrokers.filter(\.isFenced).map(\.id)
@@ -105,7 +105,7 @@ final class MetadataRules {
         }
     }
 
-    /// Whether the state was not known.
+    /// Validates and records a partition state. Returns true if the state is new.
     private func note(
         _ partition: PartitionImage, of key: PartitionKey, _ name: TopicPartition,
         from source: String
@@ -130,7 +130,7 @@ final class MetadataRules {
         _ fenced: [BrokerID], _ name: TopicPartition, _ partition: PartitionImage, at offset: Offset
     ) {
         guard let member = partition.isr.first(where: fenced.contains) else { return }
-        // Without eligible replicas the last member stays when it is fenced, and leads nothing.
+        // Without ELR, the last ISR member stays in the ISR when it is fenced, but it is not the leader.
         guard partition.leader != nil || partition.isr.count > 1 else { return }
         violations.report(
             .fencedAreNotInSync,
@@ -143,8 +143,8 @@ final class MetadataRules {
         if order.count > Self.imagesMax { images[order.removeFirst()] = nil }
     }
 
-    /// What is still missing from a cluster in which all is well: a broker that is fenced, a partition without
-    /// a leader or with a replica that is not in sync. Nil if nothing is.
+    /// The reason why the cluster is not fully healthy: a fenced broker, a leaderless partition or an under-replicated
+    /// partition. Nil if the cluster is healthy.
     var want: String? {
         if wantKnownAt != newest {
             wantKnownAt = newest
@@ -153,7 +153,7 @@ final class MetadataRules {
         return knownWant
     }
 
-    /// Whether some partition has no leader, and each such one had `broker` as its last.
+    /// Returns whether some partitions are leaderless and `broker` was the last leader of all of them.
     func lacksLeader(since broker: BrokerID) -> Bool {
         var lacks = false
         var isAll = true
@@ -181,7 +181,7 @@ final class MetadataRules {
         return found
     }
 
-    /// A state that the controller has committed.
+    /// Returns the partition state that the controller committed at `epoch`.
     func state(of key: PartitionKey, at epoch: PartitionEpoch) -> PartitionImage? {
         states[key]?[epoch]
     }

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Model
 
-/// The disks of a cluster's nodes, and the logs on them as the checker follows them.
+/// The checker's registry of the nodes' disks and of the logs on them.
 final class NodeDisks {
     private struct LogKey: Hashable {
         let node: BrokerID
@@ -11,24 +11,24 @@ final class NodeDisks {
     }
 
     private var disks: [BrokerID: SimulatedDisk] = [:]
-    /// Disks that were taken out, each with what it held then.
+    /// Replaced disks, each with its content at the time of removal.
     private var formerDisks: [DirectoryID: SimulatedDisk] = [:]
     private var formerIDs: [BrokerID: DirectoryID] = [:]
     private var logs: [LogKey: DiskLog] = [:]
     private var distrusted: Set<BrokerID> = []
-    /// The formatted directory of each node.
+    /// The id of each node's metadata log directory.
     private(set) var directoryIDs: [BrokerID: DirectoryID] = [:]
 
-    /// The disk lies about syncs: it is taken for durable what its node has written.
+    /// Records that the node's disk ignores fsync. Everything that the node writes is then treated as durable.
     func distrust(_ node: BrokerID) { distrusted.insert(node) }
 
-    /// Where logs lie on each disk.
+    /// The log directories on each disk.
     var directories = [SimulatedNode.dataDirectory]
     private struct ReplicaName: Hashable {
         let node: BrokerID
         let partition: TopicPartition
     }
-    /// Where a log lies: in which of them, and its own directory there.
+    /// The location of a log: its log directory and the path of its partition directory.
     private struct Place {
         let directory: String
         let path: String
@@ -38,12 +38,11 @@ final class NodeDisks {
             path = "\(directory)/\(partition)"
         }
     }
-    /// Where each node had its replica of a partition last. A directory that failed may hold another, which the node
-    /// has given up.
+    /// The last known location of each replica. A failed log directory may still hold a copy that the node abandoned.
     private var places: [ReplicaName: Place] = [:]
     private let recoveryPoints = RecoveryPoints()
 
-    /// A node has its replica of a partition in `directory` from now on.
+    /// Records that a node's replica of the partition is now in `directory`.
     func lies(_ partition: TopicPartition, on node: BrokerID, in directory: String) {
         places[ReplicaName(node: node, partition: partition)] = Place(partition, in: directory)
     }
@@ -53,7 +52,7 @@ final class NodeDisks {
         directoryIDs[node] = directoryID
     }
 
-    /// A node's disk is another from now on, and the one that was taken out is `former`.
+    /// Records that a node's disk `former` was replaced by `disk`.
     func exchange(
         _ node: BrokerID, _ former: SimulatedDisk, for disk: SimulatedDisk,
         _ directoryID: DirectoryID
@@ -65,14 +64,14 @@ final class NodeDisks {
         add(node, disk, directoryID)
     }
 
-    /// Whether the node waits for its disk: what it hears meanwhile it does not take in.
+    /// Returns whether the node is blocked on its disk, in which case it does not process incoming messages.
     func isHanging(_ node: BrokerID) -> Bool { disks[node]?.isHanging ?? false }
 
-    /// Another number than before whenever other files than before may have durable names there.
+    /// Returns a counter that changes whenever the durable directory entries on the node's disk may have changed.
     func durableNamesVersion(of node: BrokerID) -> Int { disks[node]?.durableNamesVersion ?? 0 }
 
-    /// The file that a power loss would leave under a name in the directory `path`; nil if none, or if the disk
-    /// is not to be trusted.
+    /// Returns the file that would have `name` in the directory `path` after a power loss. Returns nil if there is none
+    /// or if the disk ignores fsync.
     func durableFile(_ name: String, of node: BrokerID, in path: String) -> DiskFile? {
         guard !distrusted.contains(node), let directory = disks[node]?.directory(at: path) else {
             return nil
@@ -81,7 +80,7 @@ final class NodeDisks {
         return file
     }
 
-    /// The log of a partition, in whichever of the node's directories it lies.
+    /// Returns the node's log of a partition, from whichever log directory holds it.
     func log(of node: BrokerID, _ partition: TopicPartition, _ depth: DiskLog.Depth) -> DiskLog? {
         log(of: node, in: place(of: partition, of: node, on: disks[node]).path, depth)
     }
@@ -93,7 +92,7 @@ final class NodeDisks {
         }
     }
 
-    /// The same on the disk that was taken out of the node; nil if none was.
+    /// Returns the partition's log on the node's replaced disk, or nil if no disk was replaced.
     func formerLog(of node: BrokerID, _ partition: TopicPartition) -> DiskLog? {
         formerIDs[node].flatMap { id in
             durableLog(of: node, id, in: place(of: partition, of: node, on: formerDisks[id]).path)
@@ -113,7 +112,7 @@ final class NodeDisks {
             ?? Place(partition, in: directories[0])
     }
 
-    /// Below that a recovery of the node's log checks nothing, by the checkpoint file that a power loss leaves.
+    /// Returns the recovery point in the node's durable checkpoint file. Log recovery does not validate data below it.
     func recoveryPoint(of node: BrokerID, _ partition: TopicPartition) -> Offset {
         let directory = place(of: partition, of: node, on: disks[node]).directory
         guard let file = durableFile(RecoveryPoints.fileName, of: node, in: directory) else {
@@ -123,13 +122,13 @@ final class NodeDisks {
             of: partition, in: file, at: RecoveryPoints.Place(node: node, directory: directory))
     }
 
-    /// The log in the directory `path`; nil if nobody knows the node.
+    /// Returns the log in the directory `path`, or nil if the node is not registered.
     func log(of node: BrokerID, in path: String, _ depth: DiskLog.Depth) -> DiskLog? {
         disks[node].map { log(on: $0, of: node, nil, in: path, depth) }
     }
 
-    /// What is durable of the log in the formatted directory `id` of a node, taken out or not; nil if it never
-    /// had such a one.
+    /// Returns the durable log on the node's current or replaced disk with directory id `id`. Returns nil if the node
+    /// never had that directory.
     func durableLog(of node: BrokerID, _ id: DirectoryID, in path: String) -> DiskLog? {
         if id == directoryIDs[node] { return log(of: node, in: path, .durable) }
         guard let disk = formerDisks[id], formerIDs[node] == id else { return nil }

@@ -2,7 +2,7 @@ internal import Broker
 internal import Metadata
 internal import Model
 
-/// What a node keeps about its logs beside them: the epochs, and how far a recovery need not look.
+/// The invariants of a log's checkpoints: the leader epoch cache and the recovery point.
 extension PartitionRules {
     func checkBooks(
         _ facts: ReplicaFacts, _ life: Checker.Life, _ track: PartitionTrack,
@@ -14,8 +14,8 @@ extension PartitionRules {
         if facts.cleanedUpTo > before.cleanedUpTo { checkCompaction(facts, life, track) }
     }
 
-    /// A recovery takes offsets that are missing for damage, so it must not come by what was compacted (decision 0020).
-    /// Of a log that has just been moved the file says nothing, and a mark vouches for it.
+    /// Checks that compaction stays below the recovery point, because recovery treats offset gaps as corruption
+    /// (decision 0020). A log that was just moved has no checkpoint entry and is covered by a marker instead.
     private func checkCompaction(
         _ facts: ReplicaFacts, _ life: Checker.Life, _ track: PartitionTrack
     ) {
@@ -27,7 +27,8 @@ extension PartitionRules {
                 + "\(facts.cleanedUpTo.rawValue), and a recovery would begin at \(point.rawValue)")
     }
 
-    /// A leader notes its epoch where its first record will be; that one begins at the end.
+    /// Checks that no leader epoch starts beyond the log end offset. A new leader's epoch may start exactly there,
+    /// because the leader records it before the first append.
     private func checkEpochs(
         _ facts: ReplicaFacts, _ life: Checker.Life, _ track: PartitionTrack,
         _ before: PartitionTrack.Sight?
@@ -43,10 +44,11 @@ extension PartitionRules {
         )
     }
 
-    /// Its coordinators say which records they have written anew.
+    /// The share coordinator deletes the records of this topic after it has rewritten them, independently of retention.
     private static let cutByCoordinators: Identifier = "__share_group_state"
 
-    /// A log has given up what it began with, further than any replica before it. Others may follow.
+    /// Checks that a log start offset higher than any observed before is justified. Other replicas may then advance to
+    /// it too.
     func checkStart(_ facts: ReplicaFacts, _ life: Checker.Life, _ track: PartitionTrack) {
         let start = facts.logStartOffset
         let said =
@@ -70,7 +72,7 @@ extension PartitionRules {
             .onlyTheOldIsForgotten, "\(said), which leaves \(left) bytes of \(kept) to be kept")
     }
 
-    /// A reassignment has ended, or was changed: who is no longer on the way in is in sync, or on the way out.
+    /// Checks that a replica that leaves the adding set of a reassignment is either in the ISR or being removed.
     func checkNewcomers(
         from before: PartitionImage, to state: PartitionImage, _ track: PartitionTrack
     ) {
@@ -85,7 +87,8 @@ extension PartitionRules {
                 + "\(state.isr.map(\.rawValue))")
     }
 
-    /// A replica is seen in a directory for the first time in this life, or has moved there: it has left no log behind.
+    /// Checks that a replica did not leave a longer log behind in its previous log directory. Called when the replica
+    /// is first observed after a restart or has moved.
     func checkHome(_ facts: ReplicaFacts, _ life: Checker.Life, _ track: PartitionTrack) {
         guard let home = track.homes.updateValue(facts.directory, forKey: life.node),
             home != facts.directory, !track.dismissed.contains(life.node),
@@ -99,7 +102,8 @@ extension PartitionRules {
                 + "in \(facts.directory), and has a log up to \(left.end.rawValue) in \(home)")
     }
 
-    /// What was appended from `offset` on has hardly been synced: it must lie above the recovery point.
+    /// Checks that the batches just appended from `offset` onward are either above the recovery point or already
+    /// durable.
     private func checkRecoveryPoint(
         _ facts: ReplicaFacts, _ life: Checker.Life, _ track: PartitionTrack, from offset: Offset
     ) {

@@ -1,10 +1,10 @@
 internal import Metadata
 internal import Model
 
-/// Disks that forget a bit: what other replicas have must be got back from them.
+/// The invariants for bit rot: a corrupt replica must be repaired from the other replicas.
 extension PartitionRules {
-    /// Batches in closed segments of a replica that its node and all others have on disk, and that a recovery of the
-    /// node takes at their word: what it checks it takes for torn if it is damaged.
+    /// Returns the batches in a replica's closed segments that are durable on all replicas and below the node's
+    /// recovery point. Above that point, log recovery would treat a corrupt batch as a torn write.
     func repairable(_ key: PartitionKey, on node: BrokerID) -> [SealedBatch] {
         guard let track = tracks[key], let newest = track.newest, !track.isVolatile else {
             return []
@@ -25,14 +25,14 @@ extension PartitionRules {
         }
     }
 
-    /// What a node holds of a partition is not what it was.
+    /// Records that a node's replica of the partition is corrupt.
     func noteDamage(_ key: PartitionKey, on node: BrokerID) { tracks[key]?.damaged.insert(node) }
 
-    /// What is damaged and was not got back, of `keys`; nil if nothing is.
+    /// Describes unrepaired corruption in the partitions `keys`. Returns nil if there is none.
     func damage(of keys: [PartitionKey]) -> String? {
         for track in keys.compactMap({ tracks[$0] }) {
             for node in track.damaged.sorted() {
-                // Moved away, and its files with it.
+                // The replica was reassigned to another broker, and its files were deleted.
                 guard track.newest?.replicas.contains(node) == true else {
                     track.damaged.remove(node)
                     continue

@@ -2,17 +2,17 @@ internal import Broker
 internal import Metadata
 internal import Model
 
-/// The rules of partitions, on the replicas' states and disks.
+/// The replication invariants, checked against the state and the disk of each replica.
 final class PartitionRules {
     let violations: Violations
     let disks: NodeDisks
     private(set) var tracks: [PartitionKey: PartitionTrack] = [:]
     private var excused: Set<BrokerID> = []
-    /// Bytes that retention keeps of a topic's partitions; of others it keeps all.
+    /// The `retention.bytes` of each topic. Topics without an entry must retain everything.
     var retained: [Identifier: Int] = [:]
-    /// Up to where somebody may have asked to delete records.
+    /// The highest offset below which a client requested record deletion, by partition.
     var deletions: [TopicPartition: Offset] = [:]
-    /// Called when a log of a node was seen to be cut: a good moment for its power to fail.
+    /// Called when a node truncates a log. This is a good time to inject a power loss.
     var whenCut: (BrokerID) -> Void = { _ in }
 
     init(_ disks: NodeDisks, _ violations: Violations) {
@@ -20,16 +20,16 @@ final class PartitionRules {
         self.violations = violations
     }
 
-    /// Below this everything is committed.
+    /// Returns the offset below which all records are committed.
     func committedEnd(of key: PartitionKey) -> Offset { tracks[key]?.committed.end ?? .zero }
 
-    /// The newest leadership that a leader was seen in.
+    /// Returns the highest leader epoch in which a leader was observed, with that leader.
     func newestReign(of key: PartitionKey) -> (node: BrokerID, epoch: LeaderEpoch)? {
         guard let reign = tracks[key]?.reigns.max(by: { $0.key < $1.key }) else { return nil }
         return (reign.value.life.node, reign.key)
     }
 
-    /// Who led before the leader that the controller has committed, and believes that it still does.
+    /// Returns the previous leader if the controller has replaced it but it still acts as leader.
     func replacedLeader(of key: PartitionKey) -> (node: BrokerID, epoch: LeaderEpoch)? {
         guard let track = tracks[key], let newest = track.newest else { return nil }
         let former = track.reigns.filter { $0.key < newest.leaderEpoch }
@@ -40,10 +40,12 @@ final class PartitionRules {
         return (reign.life.node, epoch)
     }
 
-    /// A partition's log need not keep what was committed.
+    /// Returns whether the partition is allowed to lose committed records, because it does not fsync before it
+    /// acknowledges.
     func isVolatile(_ key: PartitionKey) -> Bool { tracks[key]?.isVolatile ?? false }
 
-    /// The node's disk was taken out: its promises are void until the controller knows.
+    /// Exempts a node that lost its disk from the durability checks until the controller removes it from the ISR and
+    /// ELR.
     func excuse(_ node: BrokerID) {
         excused.insert(node)
         for track in tracks.values { track.excused.insert(node) }
@@ -57,7 +59,7 @@ final class PartitionRules {
         return track
     }
 
-    // MARK: The controller's side
+    // MARK: Controller state
 
     func stateCommitted(_ key: PartitionKey, _ name: TopicPartition, _ state: PartitionImage) {
         let track = track(key, name)
@@ -93,17 +95,17 @@ final class PartitionRules {
         }
     }
 
-    // MARK: The replicas' side
+    // MARK: Replica state
 
-    /// - Parameter committed: what the controller has committed at a partition epoch.
+    /// - Parameter committed: Returns the partition state that the controller committed at a partition epoch.
     func observe(
         _ facts: ReplicaFacts, of life: Checker.Life,
         committed: (PartitionEpoch) -> PartitionImage?
     ) {
         let track = track(facts.key, facts.partition)
-        // A disk that comes back may have it still, beside the log of a topic that was made under its name.
+        // A log directory that comes back may still hold the deleted partition, next to a recreated topic's log.
         guard !track.isDeleted else { return }
-        // A follower that has heard of it first promises no sync any more.
+        // A follower may apply the configuration change before the leader does, and it then stops fsyncing.
         if !facts.flushesBeforeAck { track.isVolatile = true }
         let sight = PartitionTrack.Sight(facts)
         let before = track.sights[life]
@@ -210,11 +212,11 @@ final class PartitionRules {
         }
     }
 
-    /// What a member's disk lacks of what is committed; nil if nothing.
+    /// Describes the committed data in `range` that an ISR member's disk lacks. Returns nil if it lacks nothing.
     ///
-    /// A leader that acts on a state from before the member was struck off may count on what is on the disk that
-    /// was taken out, or on a replica that has been removed since: the member had it when it said so, and the others
-    /// have it still.
+    /// A leader whose ISR predates the member's removal may rely on data that is on a replaced disk, or on a replica
+    /// that has since been removed. This is allowed, because the member had the data when it reported it and the other
+    /// replicas still have it.
     private func missing(
         _ range: Range<Offset>, on member: BrokerID, _ epoch: PartitionEpoch,
         _ track: PartitionTrack
@@ -230,7 +232,7 @@ final class PartitionRules {
             return nil
         }
         guard mayBeLost else { return difference }
-        // A disk that was damaged, not taken out, does not tell what it had.
+        // If the disk was corrupted rather than replaced, its former content is unknown and cannot be checked.
         let former = disks.formerLog(of: member, track.name)
         return former.flatMap { track.committed.difference(from: $0, in: range) }
     }
@@ -253,7 +255,7 @@ final class PartitionRules {
         }
     }
 
-    /// A member of the ISR has everything committed at any time, so it never cuts below that.
+    /// Checks that an ISR member never truncates below the committed end offset.
     private func checkMember(_ facts: ReplicaFacts, _ life: Checker.Life, _ track: PartitionTrack) {
         guard !track.isVolatile, !track.isExcused(life.node) else { return }
         guard track.newest?.isr.contains(life.node) == true else { return }
@@ -266,9 +268,9 @@ final class PartitionRules {
 }
 
 extension ReplicaFacts {
-    /// What a leader committed in the turn in which it also heard that it leads no more: whom it counted on then was
-    /// not seen. It was whom it had counted on before, or one of the sets that the controller has committed since for
-    /// the same leadership, so it was at least who is in all of them.
+    /// Reconstructs the state of a leader that advanced the high watermark and lost leadership in the same turn. The
+    /// ISR that it used was not observed. That ISR was either the previously observed one or one committed later in the
+    /// same leader epoch, so this method uses their intersection.
     fileprivate func asLed(
         _ before: PartitionTrack.Sight, _ committed: (PartitionEpoch) -> PartitionImage?
     ) -> ReplicaFacts {

@@ -2,9 +2,9 @@ internal import Broker
 internal import Metadata
 internal import Model
 
-/// A partition as the checker follows it.
+/// The checker's state for one partition.
 final class PartitionTrack {
-    /// What was last seen of a replica, to see quickly that nothing changed.
+    /// The last observed state of a replica, used to skip the checks when nothing has changed.
     struct Sight: Equatable {
         let isLeader: Bool
         let leaderEpoch: LeaderEpoch
@@ -31,7 +31,7 @@ final class PartitionTrack {
         }
     }
 
-    /// Of one leader in one leader epoch.
+    /// The leader of one leader epoch and its high watermark.
     struct Reign {
         let life: Checker.Life
         var highWatermark: Offset
@@ -43,26 +43,26 @@ final class PartitionTrack {
     var sights: [Checker.Life: Sight] = [:]
     /// The state last committed by the controller.
     var newest: PartitionImage?
-    /// Nodes whose disk has lost what they promised, until the controller has struck them off.
+    /// Nodes that lost durable data and that the controller has not yet removed from the ISR and ELR.
     var excused: Set<BrokerID> = []
-    /// In which partition epoch it did so.
+    /// The partition epoch at which the controller removed each such node.
     var struckOff: [BrokerID: PartitionEpoch] = [:]
-    /// In which of its directories each node was last seen to have it.
+    /// The log directory in which each node's replica was last observed.
     var homes: [BrokerID: String] = [:]
-    /// Nodes from which it was taken at some time: what they had before is nothing to go by.
+    /// Nodes that were removed from the replica set at some point. Their earlier logs are irrelevant.
     var dismissed: Set<BrokerID> = []
-    /// Nodes whose disk has forgotten a bit, until they have it again.
+    /// Nodes whose replica has a flipped bit that is not yet repaired.
     var damaged: Set<BrokerID> = []
-    /// Acknowledged without a sync: what is committed may be lost.
+    /// True if records are acknowledged without an fsync, so committed records may be lost.
     var isVolatile = false
-    /// Its topic is deleted: some have removed their logs before the leader has heard of it.
+    /// True if the topic is deleted. Followers may remove their logs before the leader applies the deletion.
     var isDeleted = false
 
     init(_ name: TopicPartition) { self.name = name }
 
-    /// Who may be made leader.
+    /// The replicas that can be elected leader: the ISR and the ELR.
     var candidates: [BrokerID] { (newest?.isr ?? []) + (newest?.eligibleLeaderReplicas ?? []) }
 
-    /// Whether the node need not have what is committed.
+    /// Returns whether the node is allowed to lack committed records.
     func isExcused(_ node: BrokerID) -> Bool { excused.contains(node) || damaged.contains(node) }
 }

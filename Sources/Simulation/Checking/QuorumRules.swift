@@ -4,7 +4,7 @@ internal import InternalRecords
 internal import Model
 internal import Records
 
-/// The rules of the metadata quorum, on the nodes' states and disks.
+/// The invariants of the metadata quorum, checked against the state and the disk of each node.
 final class QuorumRules {
     private static let path = "\(SimulatedNode.dataDirectory)/__cluster_metadata-0"
 
@@ -18,16 +18,16 @@ final class QuorumRules {
     private let disks: NodeDisks
     private(set) var leaders: [Term: BrokerID] = [:]
     private var committed = CommittedLog()
-    /// The newest voters among what is committed; nil as long as they stand in the settings.
+    /// The latest committed voter set, or nil while the voters are configured statically.
     private var committedVoters: [ReplicaKey]?
-    /// Called with what is committed, once and in order.
+    /// Called with each committed batch, once and in order.
     var whenCommitted: ([RecordBatchView]) -> Void = { _ in }
-    /// Called when a leader has written who votes from now on, and that is not committed yet.
+    /// Called when a leader has appended a voter set that is not yet committed.
     var whenVotersAreWritten: (BrokerID) -> Void = { _ in }
     private var lives: [Checker.Life: Known] = [:]
-    /// Where the set in force stands in the log of each.
+    /// The log offset of the voter set that each incarnation currently uses.
     private var voterSets: [Checker.Life: Offset] = [:]
-    /// Since when leaders run that others have replaced, each as far as it was awake.
+    /// For each superseded leader, the period for which it has been running without a pause.
     private var replaced: [Checker.Life: Awake] = [:]
 
     /// The largest timeout extension of each leader since it was elected.
@@ -38,9 +38,9 @@ final class QuorumRules {
         var last: Instant
     }
 
-    /// How long one that was replaced may go on: one and a half fetch timeouts, and half a second.
+    /// How long a superseded leader may keep leading: 1.5 fetch timeouts plus half a second.
     private static let steppingDownMax = Duration.seconds(2)
-    /// Nobody sleeps so long who is not stopped.
+    /// A longer gap between two turns means that the process was paused.
     private static let sleepMax = Duration.milliseconds(400)
 
     init(_ disks: NodeDisks, _ violations: Violations) {
@@ -48,8 +48,8 @@ final class QuorumRules {
         self.violations = violations
     }
 
-    /// - Parameter voters: asked only when something new is committed.
-    /// - Returns: whether this is the first sight of the term's leader.
+    /// - Parameter voters: Called only when new records are committed.
+    /// - Returns: True if this is the first observation of the term's leader.
     func observe(
         _ facts: QuorumFacts, of life: Checker.Life, at now: Instant, voters: () -> [ReplicaKey]
     ) -> Bool {
@@ -65,7 +65,7 @@ final class QuorumRules {
         if let before { checkForward(before, facts, life) }
         let isNewLeader = facts.isLeader && checkLeader(facts, life)
         if let end = facts.highWatermark, end != before?.highWatermark {
-            // A leader may commit and stand down in one turn.
+            // A leader may commit and step down in the same turn.
             let term = facts.isLeader ? facts.term : before.flatMap { $0.isLeader ? $0.term : nil }
             if let term, end > committed.end { commit(upTo: end, in: term, by: life, voters()) }
             checkMatch(life, from: before?.highWatermark ?? .zero, to: end)
@@ -157,8 +157,8 @@ final class QuorumRules {
         let batches = log.batches(in: from..<end)
         whenCommitted(batches)
         for batch in batches { committedVoters = Self.voters(in: batch) ?? committedVoters }
-        // The newest set counts, written or committed (KIP-853). The log says which is committed; the leader may have
-        // written another in this turn, before or after it committed.
+        // The latest voter set applies whether or not it is committed (KIP-853). The leader may have appended a new set
+        // in this turn, before or after the commit, so a majority of either set is accepted.
         let sets = [committedVoters ?? voters, voters]
         let holders = sets.map { self.holders(of: from..<end, among: $0) }
         if let epoch = committed.lastEpoch, epoch.rawValue != term.rawValue {
@@ -174,8 +174,9 @@ final class QuorumRules {
                 + "\(holders[0].map { "\($0)" }) of the voters \(sets[0].map { "\($0)" })")
     }
 
-    /// A voter whose disk was taken out since it said that it has them counts: what it said was true, and the loss of
-    /// a minority's disks is what a quorum survives. One that has them under another directory id does not.
+    /// Returns the voters that durably hold `range`. A voter whose disk was replaced after it replicated the range
+    /// counts, because a quorum tolerates the loss of a minority of disks. A copy under a different directory id does
+    /// not count.
     private func holders(of range: Range<Offset>, among voters: [ReplicaKey]) -> [ReplicaKey] {
         voters.filter { voter in
             let log =
@@ -186,7 +187,7 @@ final class QuorumRules {
         }
     }
 
-    /// The voters that a batch names last, if it does.
+    /// Returns the last voter set in `batch`, or nil if the batch has none.
     private static func voters(in batch: RecordBatchView) -> [ReplicaKey]? {
         guard batch.isControl else { return nil }
         do {

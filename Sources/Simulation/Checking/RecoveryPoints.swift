@@ -1,8 +1,7 @@
 internal import Bytes
 internal import Model
 
-/// Below which offset a recovery would check nothing, of each partition in the checkpoint files that a power loss would
-/// leave. A file is read once.
+/// A cache of the recovery points in the durable checkpoint files. Each version of a file is parsed once.
 final class RecoveryPoints {
     private struct Rows {
         let file: DiskFile
@@ -18,7 +17,7 @@ final class RecoveryPoints {
         let directory: String
     }
 
-    /// By where the file lies.
+    /// The parsed checkpoint file of each log directory.
     private var known: [Place: Rows] = [:]
 
     func offset(of partition: TopicPartition, in file: DiskFile, at place: Place) -> Offset {

@@ -1,154 +1,157 @@
-/// What must hold whatever happens, by name: a failed seed tells the first that was broken.
+/// An invariant that must hold under all faults. A failed seed reports the first one that was violated.
 ///
-/// Numbers in brackets are those of the public models: Q of the quorum, R of replication.
+/// The numbers in parentheses refer to the invariants of the public models: Q for the quorum and R for replication.
 public enum Rule: String, CaseIterable, Sendable {
-    // The quorum, from the state of each node after each turn of its metadata loop.
-    /// A term has one leader (Q1).
+    // Quorum invariants, checked on each node after every turn of its metadata loop.
+    /// A term has at most one leader (Q1).
     case oneLeaderPerTerm
-    /// A voter votes once in a term, across its lives, itself included: judged by votes that were heard (Q7).
+    /// A voter casts at most one vote per term, including across restarts and votes for itself. Only votes that another
+    /// node received count (Q7).
     case oneVotePerTerm
-    /// What a voter was heard to vote for it knows in its next life (Q7, Q8).
+    /// A voter remembers after a restart every vote that another node received from it (Q7, Q8).
     case votesAreRemembered
-    /// The term on a voter's disk never falls, and a vote there is not forgotten within its term (Q8).
+    /// The term on a voter's disk never decreases, and a stored vote is not lost within its term (Q8).
     case termsOnDiskNeverFall
-    /// Nobody raises the term before a majority has said that it would vote for it (KIP-996, Q12).
+    /// A node increments the term only after a majority has granted its pre-vote (KIP-996, Q12).
     case candidatesAskFirst
-    /// Who was replaced as the leader of the quorum stops leading in time (Q13).
+    /// A superseded quorum leader steps down within a bounded time (Q13).
     case oldLeadersStepDown
-    /// A node's term and high watermark never fall in one life (Q6, Q8).
+    /// A node's term and high watermark never decrease while its process runs (Q6, Q8).
     case quorumNeverGoesBack
-    /// What is committed is durable on a majority of the voters, the moment it is (Q4).
+    /// A record is durable on a majority of the voters at the moment it is committed (Q4).
     case quorumCommitsOnMajority
-    /// A leader commits entries of earlier terms only together with one of its own (Q11).
+    /// A leader commits entries from earlier terms only together with an entry from its own term (Q11).
     case quorumCommitsItsTerm
-    /// A leader writes a set of voters when the one before is committed, so that their majorities meet (Q10).
+    /// A leader appends a voter set only after the previous one is committed, so that their majorities overlap (Q10).
     case votersChangeOneByOne
-    /// The set of voters in force is one that the log has: what is cut off takes its voters with it (KIP-853).
+    /// A node's current voter set is in its log. Truncation also reverts the truncated voter sets (KIP-853).
     case votersAreOfTheLog
-    /// Below their high watermarks all metadata logs are the same, byte for byte (Q2, R7).
+    /// All metadata logs are byte-identical below their high watermarks (Q2, R7).
     case quorumLogsMatch
-    /// A new leader of the quorum has everything that was committed before (Q3).
+    /// A new quorum leader has all previously committed records (Q3).
     case quorumLeaderIsComplete
 
-    // The metadata, from the images of the nodes.
+    // Metadata invariants, checked on the nodes' images.
     /// Two nodes that have applied the same offset have the same metadata, whether from the log or from a
     /// snapshot (Q14).
     case metadataAgrees
-    /// ISR, eligible replicas and leader of each partition are possible together (R1, R10).
+    /// The ISR, ELR and leader of each partition are consistent with each other (R1, R10).
     case partitionStatesAreValid
     /// No fenced broker is in an ISR (R10).
     case fencedAreNotInSync
-    /// The controller decides nothing that its own check must keep out of the log. That check saves the cluster, and
-    /// would hide the mistake from all other rules.
+    /// The controller never generates a record that its own validation rejects. That validation protects the cluster,
+    /// but it would hide the bug from all other rules.
     case decisionsAreSound
 
-    // Partitions, from the state of each replica after each turn of its loop, and from the disks.
-    /// Who was fenced and replaced holds no lease, and acknowledges nothing on its own word (`acks=1`).
+    // Partition invariants, checked on each replica and its disk after every turn of its loop.
+    /// A leader that was fenced and replaced holds no lease and acknowledges no `acks=1` writes.
     case fencedHoldNoLease
-    /// A leader epoch of a partition has one leader.
+    /// A partition has at most one leader per leader epoch.
     case oneLeaderPerLeaderEpoch
-    /// A leader's high watermark never falls while it leads (Q6).
+    /// A leader's high watermark never decreases while it leads (Q6).
     case highWatermarkNeverFalls
-    /// A leader counts on the ISR that the controller has committed, and no other (R5, R13).
+    /// A leader uses exactly the ISR that the controller committed (R5, R13).
     case isrIsAsCommitted
-    /// What a leader commits is durable on every member of the ISR, the moment it is (R2).
+    /// A record is durable on every ISR member at the moment the leader commits it (R2).
     case committedIsDurable
-    /// Below their high watermarks all replicas are the same, byte for byte (R6).
+    /// All replicas are byte-identical below their high watermarks (R6).
     case logsMatch
-    /// Only what is committed is given up at the start of a log, and only what retention need not keep or somebody
-    /// asked to be deleted: a client, or the coordinator whose log it is.
+    /// The log start offset advances only past committed records, and only if retention allows it or if a client or the
+    /// log's coordinator requested the deletion.
     case onlyTheOldIsForgotten
-    /// Who comes in by a reassignment is in sync when that ends: before, the replicas it relieves are needed.
+    /// A reassignment completes only when its new replicas are in the ISR. Until then the old replicas are needed.
     case newcomersAreInSync
-    /// A broker does not begin a replica anew while one of its directories has the log: a disk that is offline may come
-    /// back with all it holds (KIP-858).
+    /// A broker does not recreate a replica while one of its log directories holds the log, because an offline disk may
+    /// come back with all its data (KIP-858).
     case replicasKeepTheirLogs
-    /// A new leader has everything that was below a high watermark before (R4).
+    /// A new leader has every record that was below an earlier high watermark (R4).
     case leaderIsComplete
-    /// No epoch of a log begins behind its end: what is cut off takes its epochs with it (KIP-101).
+    /// No leader epoch starts beyond the log end offset. Truncation also removes the truncated epochs (KIP-101).
     case epochsAreOfTheLog
-    /// What is written below the recovery point of the checkpoint file is on the disk: a recovery takes it at its word.
-    /// And nothing above it is compacted.
+    /// All data below the checkpointed recovery point is durable, because recovery does not validate it. No data above
+    /// the recovery point is compacted.
     case recoveryPointsHold
-    /// Every member of the ISR or ELR holds everything that is committed (R2, R3).
+    /// Every member of the ISR or ELR has all committed records (R2, R3).
     case candidatesAreComplete
 
-    /// A bit that a disk forgot is got back from other replicas, in bounded time.
+    /// A corrupt batch is repaired from other replicas within a bounded time.
     case damageIsRepaired
-    /// What a disk has damaged is sent to no reader.
+    /// A corrupt batch is never sent to a consumer.
     case damageIsNotSent
 
-    // What clients see.
-    /// A request that names another leader epoch than the leader's is refused (KIP-320, R13).
+    // Client-visible invariants.
+    /// A leader rejects a request whose leader epoch differs from its own (KIP-320, R13).
     case epochsAreFenced
-    /// Where a leader says that a partition ends all is committed, and all is there that was acknowledged before it was
-    /// asked (KIP-207).
+    /// The latest offset that a leader returns covers only committed records, and includes every record acknowledged
+    /// before the request (KIP-207).
     case endsAreCurrent
-    /// What `acks=all` acknowledged was committed before.
+    /// A record is committed before it is acknowledged with `acks=all`.
     case acknowledgedIsCommitted
-    /// What a reader is given is committed (R9).
+    /// Consumers receive only committed records (R9).
     case readsAreCommitted
-    /// What was acknowledged is there, at its offset.
+    /// Every acknowledged record is in the log at its acknowledged offset.
     case acknowledgedIsKept
-    /// One offset is acknowledged for one record.
+    /// No offset is acknowledged for two different records.
     case offsetsAreUnique
-    /// Nothing is there that nobody sent.
+    /// The log contains only records that a producer sent.
     case onlyWhatWasSent
-    /// No two producers are given one id: the log would take the records of one for repetitions of the other's.
+    /// No two producers get the same producer id. Otherwise the log would drop one producer's records as duplicates.
     case producerIDsAreUnique
-    /// Records of an idempotent producer are there once, and in the order of sending.
+    /// An idempotent producer's records appear exactly once and in the order in which they were sent.
     case onceAndInOrder
-    /// A reader's offsets rise, unless what it was to read next has been given up: it then asks where the log begins,
-    /// and that may be earlier again at another leader, or after a loss of power. Retention is each replica's own, as
-    /// in Kafka.
+    /// A consumer's offsets increase, unless its next record was deleted. The consumer then resets to the log start
+    /// offset, which can be lower on another leader or after a power loss. As in Kafka, each replica applies retention
+    /// independently.
     case offsetsRise
-    /// What was read at an offset is read there again, and never vanishes (R9).
+    /// A record that was read at an offset never changes or disappears (R9).
     case readsAreConsistent
 
-    // Groups, from what their members see.
-    /// No partition has two owners at once, and who reads it owns it.
+    // Consumer group invariants, checked from the members' view.
+    /// No partition has two owners at the same time, and only its owner reads it.
     case groupOwnersAreAlone
-    /// A new owner begins where the group has committed: never before what was acknowledged, and nothing
-    /// is passed over.
+    /// A new owner resumes from the group's committed offset. It never starts before an acknowledged commit and never
+    /// skips records.
     case groupCommitsAreKept
-    /// After the last fault the members share all partitions and read everything, in bounded time.
+    /// Within a bounded time after the last fault, all partitions are assigned and all records are consumed.
     case groupSettles
 
-    // Transactions, from what their producers were told and a read_committed reader was given.
-    /// All records of a transaction that was committed are read, once, and none of one that was aborted.
+    // Transaction invariants, checked from the producers' results and a `read_committed` consumer's records.
+    /// Every record of a committed transaction is read exactly once, and no record of an aborted transaction is read.
     case transactionsAreWhole
-    /// After the last fault every producer commits again, in bounded time, and all of it is read: nothing hangs.
+    /// Within a bounded time after the last fault, every producer commits again and all committed records are read. No
+    /// transaction hangs.
     case transactionsEnd
 
-    // Share groups, from what their members and the leaders say to each other, and from the group's coordinator.
-    /// A record that a member accepted or rejected, and was told so, is given to nobody again.
+    // Share group invariants, checked from the traffic between members and leaders and from the group's coordinator.
+    /// A record is never redelivered after a member has successfully accepted or rejected it.
     case doneIsDone
-    /// Nobody is given a record that somebody else has, until the lock on it ends.
+    /// A record that one member has acquired is not delivered to another until the acquisition lock expires.
     case loansHaveOneHolder
-    /// Deliveries of a record are counted while one broker leads, and are never more than allowed.
+    /// A record's delivery count increases within a leader epoch and never exceeds the limit.
     case deliveriesAreCounted
-    /// Where a share group begins never goes back.
+    /// A share partition's start offset never decreases.
     case shareStartsRise
-    /// A share group begins behind a record only if somebody accepted or rejected it, or it was delivered too often.
+    /// A share partition's start offset passes a record only if it was accepted or rejected or reached the delivery
+    /// limit.
     case nothingIsPassedOver
-    /// After the last fault all records are done with, in bounded time.
+    /// Within a bounded time after the last fault, every record is acknowledged or archived.
     case sharesSettle
 
-    // The run.
-    /// After the last fault everything serves again, in bounded time (R12, Q15).
+    // Liveness invariants of the whole run.
+    /// Within a bounded time after the last fault, the whole cluster serves requests again (R12, Q15).
     case comesBack
     /// While all disks or all links are slow, the quorum keeps a leader and every partition accepts writes.
     case slowClusterIsAvailable
     /// Each partition whose leader is cut off from the other nodes, but not from its clients, accepts writes and
     /// delivers them to consumers again within `CutOffLeaderCheck.limit`.
     case cutOffLeadersAreLeft
-    /// Nothing spins.
+    /// No component enters a busy loop.
     case ends
-    /// A node neither ends by itself nor gives up a log directory while nothing is wrong with its disk.
+    /// A node neither exits nor takes a log directory offline while its disk is healthy.
     case soundNodesRun
 }
 
-/// A rule that was broken, and how.
+/// A violation of a rule, with a description of its cause.
 public struct Violation: Hashable, Sendable, CustomStringConvertible {
     public let rule: Rule
     public let cause: String
@@ -156,13 +159,13 @@ public struct Violation: Hashable, Sendable, CustomStringConvertible {
     public var description: String { "\(rule.rawValue): \(cause)" }
 }
 
-/// The rules that were broken, in the order in which that was seen.
+/// The list of violations, in the order in which they were detected.
 final class Violations {
-    /// Violations that are kept.
+    /// The maximum number of violations retained.
     static let countMax = 20
 
     private(set) var list: [Violation] = []
-    /// Called for each.
+    /// Called for each new violation.
     var whenBroken: (Violation) -> Void = { _ in }
 
     func report(_ rule: Rule, _ cause: String) {

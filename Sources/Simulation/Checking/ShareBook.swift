@@ -1,12 +1,12 @@
 public import Model
 
-/// What leaders lent to the members of one share group, and what these said of it, record by record: the rules of share
-/// groups are judged here.
+/// The per-record history of deliveries and acknowledgements in one share group. It checks the share group invariants.
 ///
-/// A leader lends between the arrival of a question and that of its answer. What it lent need not be held on to by the
-/// next leader, so some rules hold within one `Reign` only.
+/// A leader acquires records for a member at some time between the arrival of the request and the arrival of the
+/// response. The next leader does not have to honour those acquisitions, so some invariants hold only within one
+/// `Reign`.
 public final class ShareBook {
-    /// One leadership of a partition.
+    /// A partition's leader and its leader epoch.
     public struct Reign: Hashable, Sendable {
         let node: BrokerID
         let epoch: LeaderEpoch
@@ -17,7 +17,7 @@ public final class ShareBook {
         }
     }
 
-    /// What a member has asked of a leader, which heard it then.
+    /// A member's request, with the time at which the leader received it.
     public struct Question: Hashable, Sendable {
         let member: Identifier
         let connection: UInt64
@@ -30,7 +30,7 @@ public final class ShareBook {
         }
     }
 
-    /// What is to become of a record, with the numbers of the wire.
+    /// An acknowledgement type, with its wire protocol value.
     public enum Word: Int8, Sendable {
         case gap = 0
         case accept = 1
@@ -38,7 +38,7 @@ public final class ShareBook {
         case reject = 3
         case renew = 4
 
-        /// Nobody is to have the record again.
+        /// True if the acknowledgement is terminal, so the record must not be delivered again.
         var isLast: Bool {
             switch self {
             case .gap, .accept, .reject: true
@@ -48,21 +48,21 @@ public final class ShareBook {
     }
 
     private struct Entry {
-        /// With which it was lent the last time.
+        /// The request that most recently acquired the record.
         var question: Question
-        /// Nil: the leadership may have changed meanwhile.
+        /// The leader that delivered the record, or nil if leadership may have changed during the request.
         var reign: Reign?
         var answeredAt: Instant
         var deliveries: Int16
-        /// Neither has its member given it back, nor has the leader missed the member.
+        /// True until the member acknowledges the record or its session or connection ends.
         var isHeld = true
-        /// Somebody has said a last word, whether it counted or not.
+        /// True if a member sent a terminal acknowledgement, whether or not it succeeded.
         var isSpokenFor = false
-        /// When somebody was told that a last word counts.
+        /// The time at which a member received a successful response to a terminal acknowledgement.
         var doneAt: Instant?
     }
 
-    /// Deliveries of which nobody heard may lie between those that are known: answers were lost.
+    /// The number of deliveries per record that may go unobserved because their responses were lost.
     static let lostDeliveriesMax: Int16 = 2
 
     private let lock: Duration
@@ -71,21 +71,21 @@ public final class ShareBook {
     private var entries: [PartitionKey: [Offset: Entry]] = [:]
     private var starts: [TopicPartition: Offset] = [:]
     public private(set) var deliveryCount = 0
-    /// Records of which somebody was told that they are done with.
+    /// The number of records with a confirmed terminal acknowledgement.
     public private(set) var doneCount = 0
 
     /// - Parameters:
-    ///   - lock: how long a member has records for itself.
-    ///   - deliveriesMax: after so many a record is given up.
+    ///   - lock: The duration of the acquisition lock.
+    ///   - deliveriesMax: The delivery count at which a record is archived.
     public init(lock: Duration, deliveriesMax: Int16, report: @escaping (Rule, String) -> Void) {
         self.lock = lock
         self.deliveriesMax = deliveriesMax
         self.report = report
     }
 
-    // MARK: Loans
+    // MARK: Acquisitions
 
-    /// A member was lent records with the answer that it has just heard.
+    /// Checks and records the acquired records in a ShareFetch response that a member has just received.
     public func lent(
         _ offsets: ClosedRange<Offset>, of key: PartitionKey, deliveries: Int16, by reign: Reign?,
         for question: Question, now: Instant
@@ -104,7 +104,7 @@ public final class ShareBook {
                 judge(offset, key, entry, after: former)
                 entry.isSpokenFor = former.isSpokenFor
                 entry.doneAt = former.doneAt
-                // The answer of an earlier loan may come later.
+                // The response to an earlier acquisition may arrive after the response to a later one.
                 let isEarlier =
                     reign != nil && reign == former.reign && deliveries < former.deliveries
                 if isEarlier { entry = former }
@@ -145,9 +145,9 @@ public final class ShareBook {
         "\(key)@\(offset.rawValue)"
     }
 
-    // MARK: Words
+    // MARK: Acknowledgements
 
-    /// A leader has heard what a member says of records.
+    /// Records that a leader received a member's acknowledgement.
     public func said(
         _ word: Word, of offsets: ClosedRange<Offset>, _ key: PartitionKey, by member: Identifier
     ) {
@@ -157,7 +157,7 @@ public final class ShareBook {
         }
     }
 
-    /// A member has heard that this counts.
+    /// Records that a member received a successful response to its acknowledgement.
     public func counted(
         _ word: Word, of offsets: ClosedRange<Offset>, _ key: PartitionKey, now: Instant
     ) {
@@ -182,7 +182,7 @@ public final class ShareBook {
         }
     }
 
-    /// A leader has heard that a member begins anew, or goes.
+    /// Releases a member's records, because a leader received a request that opens or closes its share session.
     public func sessionEnded(of member: Identifier) { free { $0.member == member } }
 
     public func connectionEnded(_ connection: UInt64) { free { $0.connection == connection } }
@@ -199,10 +199,11 @@ public final class ShareBook {
 
     // MARK: The group
 
-    /// Below it nothing is left to be delivered, as the group's coordinator has told last.
+    /// Returns the share partition's start offset, as most recently reported by the group's coordinator.
     public func start(of place: TopicPartition) -> Offset { starts[place] ?? .zero }
 
-    /// The coordinator was asked after it had told the start before.
+    /// Checks and records a start offset from the coordinator. The request must have been sent after the previous
+    /// response arrived.
     public func told(_ start: Offset, of place: TopicPartition) {
         if let former = starts[place], start < former {
             report(
@@ -212,7 +213,7 @@ public final class ShareBook {
         starts[place] = start
     }
 
-    /// Compares with what was written, after all was done with.
+    /// Verifies at the end of the run that the start offset skipped none of the `written` records.
     public func judge(_ written: [Offset], of place: TopicPartition, _ key: PartitionKey) {
         let end = start(of: place)
         for offset in written where offset < end {

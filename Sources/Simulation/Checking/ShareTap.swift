@@ -3,7 +3,7 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// Hears what the members of a share group and the leaders of its partitions say to each other, for the `ShareBook`.
+/// A network observer that decodes ShareFetch and ShareAcknowledge traffic and records it in a `ShareBook`.
 final class ShareTap {
     private struct Words {
         let key: PartitionKey
@@ -24,7 +24,7 @@ final class ShareTap {
     }
 
     private let book: ShareBook
-    /// Who was last seen to lead a partition.
+    /// Returns the most recently observed leader of a partition.
     private let newestReign: (PartitionKey) -> ShareBook.Reign?
     private let now: () -> Instant
     var whenStateIsSent: (_ leader: BrokerID, _ coordinator: BrokerID) -> Void = { _, _ in }
@@ -67,7 +67,7 @@ final class ShareTap {
                     asked: ShareBook.Question(
                         member: member, connection: connection, heardAt: now()))
         } catch {
-            // What cannot be read its receiver refuses too.
+            // Ignore a malformed request. The broker rejects it too.
         }
     }
 
@@ -83,7 +83,7 @@ final class ShareTap {
             let key = PartitionKey(TopicID(topic.topicID), part.partition)
             if let leader = newestReign(key)?.node { whenStateIsSent(leader, coordinator) }
         } catch {
-            // As above.
+            // Ignore a malformed request. The broker rejects it too.
         }
     }
 
@@ -117,7 +117,7 @@ final class ShareTap {
         return (request.memberID ?? "", request.shareSessionEpoch, all)
     }
 
-    /// One word holds for all offsets, or there is one for each.
+    /// Expands an acknowledgement batch, which has either one type for all offsets or one type per offset.
     private static func words(
         _ key: PartitionKey, _ first: Int64, _ last: Int64, _ types: [Int8]
     ) -> [Words] {
@@ -134,7 +134,7 @@ final class ShareTap {
         }
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
     func answerHeard(_ frame: SharedBytes, from node: BrokerID, connection: UInt64) {
         guard !questions.isEmpty, frame.count > 4 else { return }
@@ -154,7 +154,7 @@ final class ShareTap {
                 if answer.errorCode == .none { heard(answer, question) }
             }
         } catch {
-            // As above.
+            // Ignore a malformed response. The client rejects it too.
         }
     }
 
@@ -173,7 +173,7 @@ final class ShareTap {
                 if part.acknowledgeErrorCode == ErrorCode.none.rawValue { counted(key, question) }
                 guard part.errorCode == .none else { continue }
                 let reign = look(at: key)
-                // What was lent before somebody else led is another's.
+                // Attribute the acquisition to this leader only if it already led when the request arrived.
                 let isSure = reign.map {
                     $0.reign.node == node && $0.since <= question.asked.heardAt
                 }
@@ -195,7 +195,7 @@ final class ShareTap {
 
     func connectionEnded(_ connection: UInt64) { book.connectionEnded(connection) }
 
-    /// Notes who leads a partition, and since when that is known.
+    /// Updates and returns the partition's leader and the time at which it was first observed.
     @discardableResult
     private func look(at key: PartitionKey) -> (reign: ShareBook.Reign, since: Instant)? {
         guard let newest = newestReign(key) else { return nil }

@@ -1,8 +1,9 @@
-/// What became of transactions, as their producers know, and what a read_committed reader was given of them.
+/// The history of transaction outcomes as the producers saw them, and of the records that a `read_committed` consumer
+/// received.
 public final class TransactionBook {
     private enum Outcome {
         case open
-        /// A commit was asked for, and no answer came: it may be either.
+        /// The producer requested a commit but has no response, so the transaction may be committed or aborted.
         case asked
         case committed
         case aborted
@@ -16,11 +17,11 @@ public final class TransactionBook {
     private let report: (Rule, String) -> Void
     private var entries: [String: Entry] = [:]
     private var seen: [String: Int] = [:]
-    /// Committed for sure, and not read yet.
+    /// Records that are known to be committed and have not been read yet.
     private var missing: Set<String> = []
     public private(set) var commitCount = 0
     public private(set) var abortCount = 0
-    /// Transactions of which nobody was told how they ended.
+    /// The number of transactions whose outcome the producer never learned.
     public private(set) var unknownCount = 0
 
     public init(report: @escaping (Rule, String) -> Void) { self.report = report }
@@ -42,7 +43,7 @@ public final class TransactionBook {
         missing.formUnion((entries[name]?.values ?? []).filter { seen[$0] == nil })
     }
 
-    /// Its producer has given it up: it is aborted, unless a commit was asked for.
+    /// Records that the producer abandoned the transaction. It counts as aborted unless a commit was requested.
     public func abandoned(_ name: String) {
         switch entries[name]?.outcome {
         case .open?: ended(name, isCommit: false)
@@ -56,10 +57,10 @@ public final class TransactionBook {
         missing.remove(value)
     }
 
-    /// Whether every record that was committed for sure has been read.
+    /// True if every record that is known to be committed has been read.
     public var isAllRead: Bool { missing.isEmpty }
 
-    /// Called when everything has been read that there is.
+    /// Verifies that every transaction was read atomically. Call this after the consumer has read all records.
     public func judge() {
         for (name, entry) in entries.sorted(by: { $0.key < $1.key }) {
             let counts = entry.values.map { seen[$0] ?? 0 }

@@ -4,10 +4,10 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// Hears what the voters of the quorum say to each other, and remembers each vote.
+/// The voting invariants. This class observes the quorum's Vote requests and responses and records each vote.
 ///
-/// A vote counts from the moment it was heard: a voter that decided and lost its power before it spoke may
-/// decide anew. A candidate's own vote is heard when another hears it ask.
+/// A vote counts from the moment another node receives it, so a voter that loses power before its response arrives may
+/// vote again. A candidate's vote for itself counts when another node receives its Vote request.
 final class VoteRules {
     private struct Voter: Hashable {
         let node: BrokerID
@@ -17,7 +17,7 @@ final class VoteRules {
 
     private struct Question {
         let candidate: BrokerID
-        /// The directory in which the one who was asked keeps its votes; nil if the candidate did not say.
+        /// The directory id of the voter that the request addresses, or nil if the request omits it.
         let voterDirectoryID: DirectoryID?
         let term: Int32
         let isPreVote: Bool
@@ -38,15 +38,15 @@ final class VoteRules {
     private let disks: NodeDisks
     private var votes: [Voter: BrokerID] = [:]
     private var lastVotes: [BrokerID: (voter: Voter, candidate: BrokerID)] = [:]
-    /// Who said that it would vote, by what it was asked.
+    /// The voters that granted a pre-vote, by candidate and term.
     private var promises: [Candidacy: Set<BrokerID>] = [:]
     private var candidacies: Set<Candidacy> = []
-    /// Called when a voter's vote for another is heard.
+    /// Called with the voter's id when a candidate receives a granted vote.
     var whenGranted: (BrokerID) -> Void = { _ in }
     private var questions: [QuestionKey: Question] = [:]
-    /// Votes that were heard so far.
+    /// The number of votes observed so far.
     private(set) var heardCount = 0
-    /// How many voters there are; 0 if that is not known.
+    /// The number of voters, or 0 if unknown.
     var voterCount = 0
 
     init(_ disks: NodeDisks, _ violations: Violations) {
@@ -54,7 +54,7 @@ final class VoteRules {
         self.violations = violations
     }
 
-    /// A request arrived at a controller, over the connection that its client knows by this number.
+    /// Observes a request that arrived at a controller. `connection` is the number of the client's endpoint.
     func requestHeard(_ frame: SharedBytes, connection: UInt64) {
         guard frame.count > 8, frame.integer(at: 0, as: Int16.self) == ApiKey.vote.rawValue else {
             return
@@ -72,7 +72,7 @@ final class VoteRules {
             guard !ask.preVote else { return }
             candidateHeard(candidate, Self.directoryID(ask.replicaDirectoryID), ask.replicaEpoch)
         } catch {
-            // What cannot be read is no vote: its receiver refuses it too.
+            // A malformed request is not a vote. The receiver rejects it too.
         }
     }
 
@@ -93,10 +93,10 @@ final class VoteRules {
                 + "\(asked.map(\.rawValue).sorted()) had said that they would vote for it")
     }
 
-    /// Whether any voter was asked and is still to be heard.
+    /// True if any Vote request is still waiting for its response.
     var isAnswerDue: Bool { !questions.isEmpty }
 
-    /// An answer arrived at the client of that connection, from the controller `node`.
+    /// Observes a response from the controller `node` that arrived at the client side of `connection`.
     func responseHeard(_ frame: SharedBytes, from node: BrokerID, connection: UInt64) {
         guard frame.count > 4 else { return }
         let key = QuestionKey(
@@ -117,12 +117,12 @@ final class VoteRules {
                 Candidacy(candidate: question.candidate, term: question.term), default: []
             ].insert(node)
         } catch {
-            // As above.
+            // A malformed response is not a vote.
         }
     }
 
-    /// - Parameter directoryID: where the vote was kept; nil: where the node keeps its votes now. What was said before
-    ///   a disk was exchanged may be heard after it.
+    /// - Parameter directoryID: The directory that stores the vote, or nil for the node's current one. A vote cast
+    ///   before a disk was replaced may arrive after the replacement.
     func heard(
         _ node: BrokerID, _ directoryID: DirectoryID? = nil, votesFor candidate: BrokerID,
         in term: Int32
@@ -148,12 +148,12 @@ final class VoteRules {
                 + "term \(term)")
     }
 
-    /// What a node believes of its own vote, in whichever of its lives.
+    /// Checks that a node still remembers its last observed vote, including after a restart.
     func observe(_ facts: QuorumFacts, of node: BrokerID) {
         guard let (voter, candidate) = lastVotes[node], facts.term.rawValue <= voter.term,
             voter.directoryID == disks.directoryIDs[node]
         else { return }
-        // Who knows the term's leader votes for nobody else, and need not know for whom it did.
+        // A voter that knows the term's leader grants no further votes, so it does not have to remember its own.
         let isOfTerm = facts.term.rawValue == voter.term
         if isOfTerm, facts.leader != nil || facts.voted == candidate { return }
         let said = "node \(node.rawValue) has voted for \(candidate.rawValue) in term \(voter.term)"

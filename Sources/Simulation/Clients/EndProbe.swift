@@ -2,10 +2,11 @@ internal import Client
 internal import Model
 internal import WireMessages
 
-/// A client that asks leaders where their partitions end, as one does who wants to read only what is new: all below
-/// must be committed, and nothing may lie behind that was acknowledged before it asked (KIP-207).
+/// A client that sends ListOffsets for the latest offset, as a consumer does to start at the end of a partition. All
+/// records below the result must be committed, and every record acknowledged before the request must be below it
+/// (KIP-207).
 final class EndProbe: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
     private let host: SimulatedClientHost
     private let checker: Checker
     private var driver: ClientDriver?
@@ -15,7 +16,7 @@ final class EndProbe: @unchecked Sendable {
         checker = cluster.checker
     }
 
-    /// - Parameter acknowledged: the end of what is acknowledged by now.
+    /// - Parameter acknowledged: The end offset of the records acknowledged so far.
     func ask(_ leadership: EpochProbe.Leadership, acknowledged: Offset) {
         host.run { [self] in
             if driver == nil { driver = ClientDriver(host.configuration, runtime: host.runtime) }

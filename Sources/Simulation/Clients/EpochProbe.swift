@@ -4,12 +4,12 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// A client that names leader epochs that are not the leader's own: each of its questions must be refused, or a
-/// leader that was replaced, and those who still believe in it, would go on among themselves (KIP-320).
+/// A client that sends requests with wrong leader epochs. The leader must reject each one. Otherwise a stale leader
+/// could keep serving clients with stale metadata (KIP-320).
 public final class EpochProbe: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
-    /// A leadership that was seen on a node, which from then on knows of this epoch or a later one.
+    /// A leader epoch observed on a node. From then on, the node's epoch for the partition is at least this one.
     public struct Leadership: Sendable {
         let place: TopicPartition
         let node: BrokerID
@@ -20,13 +20,13 @@ public final class EpochProbe: @unchecked Sendable {
     private let report: (String) -> Void
     private var driver: ClientDriver?
 
-    /// - Parameter report: told of a question that was answered.
+    /// - Parameter report: Called when the leader serves a request that it should have rejected.
     init(on host: SimulatedClientHost, report: @escaping (String) -> Void) {
         self.host = host
         self.report = report
     }
 
-    /// Asks the leader with the epoch before its own, and with one that nobody has had yet.
+    /// Sends Fetch and OffsetForLeaderEpoch requests with the previous epoch and with an epoch far in the future.
     func ask(_ leadership: Leadership) {
         host.run { [self] in
             if driver == nil { driver = ClientDriver(host.configuration, runtime: host.runtime) }
@@ -50,7 +50,7 @@ public final class EpochProbe: @unchecked Sendable {
         var request = FetchRequest()
         request.maxBytes = 1_024
         request.topics = [topic]
-        // The last version that names topics.
+        // Version 12 is the last one that identifies topics by name.
         call(request, versions: 12...12, leadership, wrong) { answer in
             answer.responses.first?.partitions.first?.errorCode
         }

@@ -1,10 +1,10 @@
 internal import Metadata
 internal import Model
 
-/// Writes to leaders that were fenced and replaced and have not heard of it: nobody will ever have what they
-/// acknowledge on their own word (docs/decisions/0010).
+/// A client that produces to stale leaders, which were fenced and replaced but do not know it yet. They must not
+/// acknowledge `acks=1` writes, because those records would never be replicated (docs/decisions/0010).
 final class LeaseProbe {
-    /// Among the producers of a workload, which count from 0.
+    /// The probe's producer number. The workload's own producers are numbered from 0.
     static let number = 1_000
 
     private let writer: RecordWriter
@@ -19,7 +19,7 @@ final class LeaseProbe {
         history.noteProducer(Self.number, .quick)
     }
 
-    /// Writes a record to the one who led `place` last, if that one is fenced and replaced.
+    /// Produces a record to the previous leader of `place` if that leader was fenced and replaced.
     func ask(_ place: TopicPartition) {
         guard let key = checker.key(of: place), let former = checker.replacedLeader(of: key)
         else { return }
@@ -28,7 +28,8 @@ final class LeaseProbe {
         nextIndex += 1
         history.noteSent(value)
         writer.write("\(value)", to: key, on: former.node) { [checker] offset in
-            // It may lead again, or all who may succeed it fetch from it still and have the record.
+            // The acknowledgement is valid if the node leads again, or if all possible successors still fetched the
+            // record.
             guard checker.replacedLeader(of: key)?.epoch == former.epoch,
                 checker.committedEnd(of: place) <= offset
             else { return }

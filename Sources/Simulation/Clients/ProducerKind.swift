@@ -1,19 +1,19 @@
 internal import Client
 
-/// How a producer writes, and so what it is promised.
+/// A producer's configuration, which determines its delivery guarantee.
 public enum ProducerKind: String, CaseIterable, Sendable {
-    /// Idempotent, `acks=all`: what is acknowledged is kept, once and in order.
+    /// An idempotent producer with `acks=all`. Acknowledged records are stored exactly once and in order.
     case exact
-    /// `acks=all` without sequence numbers: what is acknowledged is kept, maybe twice.
+    /// A non-idempotent producer with `acks=all`. Acknowledged records are stored at least once.
     case repeating
-    /// `acks=1`: the leader has it.
+    /// A producer with `acks=1`. An acknowledgement means only that the leader has the record.
     case quick
-    /// `acks=0`: sent.
+    /// A producer with `acks=0`. It only knows that the record was sent.
     case blind
 
-    /// What was acknowledged is kept.
+    /// True if acknowledged records must never be lost.
     public var isKept: Bool { self == .exact || self == .repeating }
-    /// Records are there once, in the order of sending.
+    /// True if records are stored exactly once and in the order in which they were sent.
     public var isOnceAndInOrder: Bool { self == .exact }
 
     var configuration: ProducerConfiguration {

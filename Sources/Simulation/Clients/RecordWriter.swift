@@ -7,16 +7,15 @@ internal import Ports
 internal import Records
 internal import WireMessages
 
-/// A client that writes single records to the node it is told, whatever that one believes to be, and asks for its own
-/// word alone (`acks=1`).
+/// A client that produces single records with `acks=1` to a given node, whether or not that node is the leader.
 final class RecordWriter: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
     private let host: SimulatedClientHost
     private var driver: ClientDriver?
 
     init(on host: SimulatedClientHost) { self.host = host }
 
-    /// - Parameter acknowledged: called with the record's offset, if it is acknowledged.
+    /// - Parameter acknowledged: Called with the record's offset if the node acknowledges it.
     func write(
         _ text: String, to key: PartitionKey, on node: BrokerID,
         acknowledged: @escaping (Offset) -> Void
@@ -35,9 +34,9 @@ final class RecordWriter: @unchecked Sendable {
         }
     }
 
-    /// Hands a closure of this one thread to a loop of it.
+    /// A wrapper that passes a non-`Sendable` closure to a loop on the same thread.
     private struct Listener: @unchecked Sendable {
-        // SAFETY: a simulated world lives on one thread.
+        // SAFETY: The whole simulation runs on a single thread.
         let tell: (Offset) -> Void
     }
 

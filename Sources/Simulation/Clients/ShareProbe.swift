@@ -3,9 +3,9 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// Asks the coordinator of a share group again and again where the group begins in each partition.
+/// A client that polls a share group's coordinator for the start offset of each partition.
 final class ShareProbe: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
     static let interval = Duration.milliseconds(250)
     static let answerMax = Duration.seconds(3)
@@ -69,7 +69,7 @@ final class ShareProbe: @unchecked Sendable {
     ) {
         for topic in group.topics {
             for part in topic.partitions where part.errorCode == .none {
-                // Nobody has read there yet.
+                // No member has fetched from this partition yet.
                 guard part.startOffset >= 0 else { continue }
                 book.told(
                     Offset(part.startOffset),

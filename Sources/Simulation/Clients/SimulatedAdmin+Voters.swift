@@ -3,9 +3,10 @@ internal import InternalRecords
 internal import Model
 internal import WireMessages
 
-/// What an operator does to the voters of the quorum (KIP-853).
+/// Admin operations that change the quorum's voter set (KIP-853).
 extension SimulatedAdmin {
-    /// - Parameter waitsForCommit: the answer comes when the set is committed, not when it is written.
+    /// - Parameter waitsForCommit: If true, the leader responds when the new voter set is committed rather than
+    ///   appended.
     func addVoter(
         _ voter: VotersRecord.Voter, waitsForCommit: Bool = true, attemptsMax: Int = .max
     ) {
@@ -23,7 +24,7 @@ extension SimulatedAdmin {
             return listener
         }
         begin("add voter \(voter.voterID)", request, attemptsMax: attemptsMax) { answer in
-            // An answer was lost.
+            // DUPLICATE_VOTER means that an earlier attempt succeeded and its response was lost.
             answer.errorCode == .duplicateVoter ? .none : answer.errorCode
         }
     }
@@ -39,7 +40,7 @@ extension SimulatedAdmin {
             "remove voter \(voter.voterID)", request, to: node.map { .node($0) } ?? .any,
             attemptsMax: attemptsMax
         ) { answer in
-            // As above; and the only voter stays.
+            // VOTER_NOT_FOUND: an earlier attempt succeeded. INVALID_REQUEST: the last voter cannot be removed.
             answer.errorCode == .voterNotFound || answer.errorCode == .invalidRequest
                 ? .none : answer.errorCode
         }

@@ -5,10 +5,10 @@ internal import Ports
 internal import Wire
 internal import WireMessages
 
-/// A client that changes the cluster. What it is asked to do it tries until it is done; the cluster may have
-/// done it at an attempt whose answer was lost.
+/// An admin client that retries each operation until it succeeds. The cluster may already have applied an attempt whose
+/// response was lost.
 public final class SimulatedAdmin: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
     private static let pause = Duration.milliseconds(200)
     private static let serverTimeout: Int32 = 5_000
 
@@ -16,9 +16,9 @@ public final class SimulatedAdmin: @unchecked Sendable {
     private let timeline: Timeline
     private var driver: ClientDriver?
     private var openCount = 0
-    /// How often something was asked.
+    /// The number of requests sent, including retries.
     private(set) var attemptCount = 0
-    /// Topics that are made.
+    /// The topics that this client has created and not deleted.
     public private(set) var topics: Set<Identifier> = []
 
     public init(on host: SimulatedClientHost, timeline: Timeline) {
@@ -26,12 +26,12 @@ public final class SimulatedAdmin: @unchecked Sendable {
         self.timeline = timeline
     }
 
-    /// Everything asked for is done.
+    /// True if no operation is pending.
     public var isIdle: Bool { openCount == 0 }
 
-    // MARK: Wishes
+    // MARK: Operations
 
-    /// Makes a topic, by asking `node` if one is named.
+    /// Creates a topic. The request goes to `node` if one is given, and otherwise to any broker.
     public func createTopic(
         _ name: Identifier, partitionCount: Int32, replicationFactor: Int16 = 3,
         settings: [(name: String, value: String)] = [], through node: BrokerID? = nil,
@@ -75,7 +75,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
         }
     }
 
-    /// Raises a topic's number of partitions.
+    /// Increases a topic's partition count to `count`.
     public func raisePartitions(of name: Identifier, to count: Int32) {
         var topic = CreatePartitionsRequest.CreatePartitionsTopic()
         topic.name = name
@@ -86,12 +86,12 @@ public final class SimulatedAdmin: @unchecked Sendable {
         request.topics = [topic]
         begin("raise \(name) to \(count)", request) { answer in
             let error = answer.results.first?.errorCode ?? .unknownServerError
-            // It has so many already: an answer was lost. Or it is gone.
+            // Stop if an earlier attempt succeeded and its response was lost, or if the topic was deleted.
             return error == .invalidPartitions || error == .unknownTopicOrPartition ? .none : error
         }
     }
 
-    /// Sets one of a topic's settings, or of a group's.
+    /// Sets one configuration value of a topic or, if `isGroup` is true, of a group.
     public func configure(
         _ name: Identifier, _ setting: String, _ value: String, isGroup: Bool = false
     ) {
@@ -110,7 +110,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
         }
     }
 
-    /// Brings leaderships back to where they belong, as far as that is possible now.
+    /// Triggers a preferred leader election for all partitions. Per-partition errors are ignored.
     public func electPreferredLeaders() {
         var request = ElectLeadersRequest()
         request.electionType = 0
@@ -119,7 +119,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
         begin("elect preferred leaders", request) { $0.errorCode }
     }
 
-    /// Gives a partition other replicas.
+    /// Reassigns a partition to `replicas`.
     public func assign(
         _ replicas: [BrokerID], to place: TopicPartition, then: @escaping () -> Void = {}
     ) {
@@ -141,8 +141,8 @@ public final class SimulatedAdmin: @unchecked Sendable {
         }
     }
 
-    /// Has a broker move its replica into another of its log directories. A broker that has none, or cannot now,
-    /// is not asked again.
+    /// Moves a broker's replica to another of its log directories. The request is not retried, even if the broker has
+    /// no such replica or cannot move it now.
     public func move(_ place: TopicPartition, of broker: BrokerID, to directory: String) {
         var topic = AlterReplicaLogDirsRequest.AlterReplicaLogDirTopic()
         topic.name = place.topic
@@ -158,7 +158,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
         ) { _ in .none }
     }
 
-    /// Has the leader of a partition delete what lies below `offset`, if it can at once.
+    /// Asks the partition's leader to delete the records below `offset`. The request is not retried.
     func deleteRecords(of place: TopicPartition, upTo offset: Offset, on leader: BrokerID) {
         var partition = DeleteRecordsRequest.DeleteRecordsPartition()
         partition.partitionIndex = place.partition
@@ -175,7 +175,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
         ) { _ in .none }
     }
 
-    /// Asks `broker` for an id, as a new producer does. `taken` is given each id that is told.
+    /// Sends InitProducerId to `broker`, as a new producer does, and calls `taken` with the returned id.
     func takeProducerID(of broker: BrokerID, taken: @escaping (Int64) -> Void) {
         var request = InitProducerIdRequest()
         request.transactionalID = nil
@@ -185,9 +185,9 @@ public final class SimulatedAdmin: @unchecked Sendable {
         }
     }
 
-    // MARK: Asking
+    // MARK: Sending and retrying
 
-    /// Asks until `judge` answers `.none`, or so often.
+    /// Sends `request` and retries until `judge` returns `.none` or `attemptsMax` attempts have been made.
     func begin<Request: RequestMessage>(
         _ wish: String, _ request: Request, to destination: Destination = .any,
         attemptsMax: Int = .max, judge: @escaping (Request.Response) -> ErrorCode
@@ -201,9 +201,9 @@ public final class SimulatedAdmin: @unchecked Sendable {
         }
     }
 
-    /// Hands a closure of this one thread to a loop of it.
+    /// A wrapper that passes a non-`Sendable` closure to a loop on the same thread.
     private struct Judge<Response>: @unchecked Sendable {
-        // SAFETY: a simulated world lives on one thread.
+        // SAFETY: The whole simulation runs on a single thread.
         let judge: (Response) -> ErrorCode
 
         init(_ judge: @escaping (Response) -> ErrorCode) { self.judge = judge }
@@ -239,7 +239,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
         }
     }
 
-    /// What came back; nil if nothing did that can be read.
+    /// Decodes the response. Returns nil if the request failed or the response is malformed.
     static func answer<Response: ResponseMessage>(
         _ result: Result<CallAnswer, ClientError>
     ) -> Response? {

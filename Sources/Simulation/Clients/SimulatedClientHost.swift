@@ -2,9 +2,9 @@ public import Client
 internal import Model
 internal import Ports
 
-/// A host on which the real client runs.
+/// A simulated host that runs the production client code.
 public final class SimulatedClientHost: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
     public let host: String
     public let runtime: ClientRuntime
     public let configuration: ClientConfiguration
@@ -32,10 +32,10 @@ public final class SimulatedClientHost: @unchecked Sendable {
         self.configuration = configuration
     }
 
-    /// Runs `work` on the client's loop, soon.
+    /// Posts `work` to the client's event loop.
     func run(_ work: @escaping @Sendable () -> Void) { runtime.loop.post(work) }
 
-    /// Its power fails, and nobody hears of it.
+    /// Cuts the host's power. Peers are not notified.
     func losePower() {
         network.hostStopped(host)
         process.end()
@@ -43,7 +43,7 @@ public final class SimulatedClientHost: @unchecked Sendable {
 }
 
 extension SimulatedClientHost {
-    /// The real client as a consumer, which is told to take when there is something. On the host's loop only.
+    /// Creates a consumer that calls `take` when records are available. Must be called on the host's loop.
     func makeConsumer(
         _ settings: ConsumerConfiguration, take: @escaping () -> Void
     ) -> ClientDriver {
@@ -54,7 +54,7 @@ extension SimulatedClientHost {
 }
 
 extension ConsumerConfiguration {
-    /// Reads topics that are there from their beginning.
+    /// A configuration that reads from the earliest offset and does not auto-create topics.
     static var fromBeginning: ConsumerConfiguration {
         var configuration = ConsumerConfiguration()
         configuration.offsetReset = .earliest

@@ -3,24 +3,24 @@ internal import Client
 internal import Model
 internal import Ports
 
-/// What a run of a group does with its members.
+/// The operations that a `GroupRun` performs on a group member.
 protocol SimulatedGroupMember: AnyObject {
-    /// Whose place it takes; nil once it has given that up.
+    /// The static member's `group.instance.id`. Nil for a dynamic member, or after the member has stopped.
     var instanceID: Identifier? { get }
     func start()
-    /// Gives everything up and leaves.
+    /// Revokes the member's assignment and leaves the group.
     func leave()
-    /// Is gone from one moment to the next.
+    /// Stops the member abruptly, without leaving the group.
     func crash()
 }
 
-/// A member of a group: the real client, which reads what the group gives it and commits what it has read.
+/// A consumer group member that uses the production client. It reads its assigned partitions and commits its positions.
 public final class SimulatedMember: SimulatedGroupMember, @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
-    /// How often it commits.
+    /// The interval between offset commits.
     static let commitInterval = Duration.milliseconds(300)
-    /// How long a slow one works before it takes what has come meanwhile.
+    /// How long a slow member processes records before it polls again.
     static let workTime = Duration.milliseconds(200)
 
     public let number: Int
@@ -29,7 +29,7 @@ public final class SimulatedMember: SimulatedGroupMember, @unchecked Sendable {
     private let topic: Identifier
     private let book: GroupBook
     private var driver: ClientDriver?
-    /// Where each partition that it owns goes on.
+    /// The next offset to read in each owned partition.
     private var positions: [TopicPartition: Offset] = [:]
     private var isCommitting = false
     private var isWorking = false
@@ -46,7 +46,7 @@ public final class SimulatedMember: SimulatedGroupMember, @unchecked Sendable {
         instanceID = group.instanceID
         var configuration = ConsumerConfiguration.fromBeginning
         var group = group
-        // What is committed is what was noted, no more.
+        // Commit only the positions that were recorded in the `GroupBook`.
         group.commitsAutomatically = false
         configuration.group = group
         self.configuration = configuration
@@ -67,14 +67,14 @@ public final class SimulatedMember: SimulatedGroupMember, @unchecked Sendable {
         }
     }
 
-    /// Commits, gives everything up and leaves.
+    /// Commits offsets, revokes the assignment and leaves the group.
     public func leave() {
         host.run { [self] in
             driver?.leave { [self] in end() }
         }
     }
 
-    /// Is gone from one moment to the next.
+    /// Stops the member abruptly, without leaving the group.
     public func crash() { host.run { [self] in end() } }
 
     private func end() {
@@ -95,8 +95,8 @@ public final class SimulatedMember: SimulatedGroupMember, @unchecked Sendable {
         }
     }
 
-    /// Every second member is slow: while it works on what it took, more comes and waits in the client, and it gives up
-    /// nothing of that.
+    /// True for every second member. While a slow member processes records, the client buffers more of them and does
+    /// not revoke any partitions.
     private var isSlow: Bool { number % 2 == 1 }
 
     private func recordsCame() {

@@ -3,12 +3,12 @@ internal import Client
 internal import Model
 internal import Ports
 
-/// A client that writes numbered records to all partitions of a topic, one after the other, and notes what
-/// became of them.
+/// A producer that sends numbered records to a topic's partitions in round-robin order and stores each result in the
+/// `History`.
 public final class SimulatedProducer: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
-    /// Records under way; a tick without room sends nothing.
+    /// The limit on records in flight. A tick sends nothing while the limit is reached.
     static let underWayMax = 200
 
     private let host: SimulatedClientHost
@@ -25,7 +25,7 @@ public final class SimulatedProducer: @unchecked Sendable {
     private var underWay: [UInt64: History.Value] = [:]
     private var nextToken: UInt64 = 0
     private var isSending = false
-    /// Called for each acknowledged record, before anything else is.
+    /// Called for each acknowledged record, before the history is updated.
     var acknowledged: (Offset, TopicPartition) -> Void = { _, _ in }
 
     public init(
@@ -46,10 +46,10 @@ public final class SimulatedProducer: @unchecked Sendable {
         history.noteProducer(number, kind)
     }
 
-    /// Nothing is under way.
+    /// True if no records are in flight.
     public var isIdle: Bool { underWay.isEmpty }
 
-    /// Sends one to `burstMax` records to a partition every `interval`.
+    /// Starts sending between one and `burstMax` records to the next partition every `interval`.
     public func start(every interval: Duration, burstMax: Int = 1) {
         isSending = true
         host.run { [self] in
@@ -61,7 +61,7 @@ public final class SimulatedProducer: @unchecked Sendable {
         }
     }
 
-    /// Sends no more; what is under way goes on.
+    /// Stops sending new records. Records in flight still complete.
     public func stop() { isSending = false }
 
     private func tick(_ interval: Duration, _ burstMax: Int) {

@@ -3,21 +3,21 @@ internal import Client
 public import Model
 internal import Ports
 
-/// A client that reads a topic from its beginning.
+/// A consumer that reads a topic from the earliest offset.
 public final class SimulatedReader: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
     private let host: SimulatedClientHost
     private let places: [TopicPartition]
-    /// Where the reader is, empty for nowhere.
+    /// The consumer's `client.rack`, or empty if it has none.
     private let rack: Identifier
     private let isolation: IsolationLevel
     private let timeline: Timeline
     private var driver: ClientDriver?
-    /// What was read.
+    /// The records read so far, by partition.
     public private(set) var records: [TopicPartition: [(offset: Offset, text: String)]] = [:]
     /// Called for each record.
     var onRecord: (String, Offset, TopicPartition) -> Void = { _, _, _ in }
-    /// Called when it was sent a batch that is damaged.
+    /// Called when the consumer receives a corrupt batch.
     var onDamage: (String) -> Void = { _ in }
     private var positions: [TopicPartition: Offset] = [:]
 
@@ -60,10 +60,10 @@ public final class SimulatedReader: @unchecked Sendable {
         }
     }
 
-    /// Whether everything that `history` knows to be written has been reached.
+    /// Returns whether the consumer has passed every acknowledged record that `history` requires to be retained.
     public func hasReached(_ history: History) -> Bool {
         places.allSatisfy { place in
-            // What was to be read may be gone: then the reader goes on behind it.
+            // Retention may have deleted the remaining records, in which case the position skips past them.
             let next = history.losesOld ? driver?.position(of: place) : nil
             return max(positions[place] ?? .zero, next ?? .zero) >= history.end(of: place)
         }

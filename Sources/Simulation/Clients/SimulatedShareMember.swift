@@ -3,12 +3,12 @@ internal import Client
 internal import Model
 internal import Ports
 
-/// A member of a share group: the real client, which accepts, releases, rejects and renews what it is lent, and is
-/// sometimes too slow for the lock on it.
+/// A share group member that uses the production client. It randomly accepts, releases, rejects or renews its records,
+/// and sometimes lets the acquisition lock expire.
 public final class SimulatedShareMember: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
-    /// Before it tries again what has failed.
+    /// The backoff before a retry.
     static let pause = Duration.milliseconds(100)
 
     let number: Int
@@ -19,15 +19,15 @@ public final class SimulatedShareMember: @unchecked Sendable {
     private let timeline: Timeline
     private var random: PRNG
     private var driver: ClientDriver?
-    /// It has records, and works on them, or waits for what becomes of them.
+    /// True while the member is processing records or waiting for their acknowledgements to complete.
     private var isWorking = false
     private var isLeaving = false
-    /// Accepts everything, and soon.
+    /// If true, the member accepts every record promptly.
     private var isDiligent = false
     /// Called for each record.
     var onRecord: (String, TopicPartition, Offset) -> Void = { _, _, _ in }
 
-    /// - Parameter lock: how long records are lent.
+    /// - Parameter lock: The duration of the acquisition lock.
     init(
         on host: SimulatedClientHost, number: Int, group: Identifier, topic: Identifier,
         lock: Duration,
@@ -58,10 +58,10 @@ public final class SimulatedShareMember: @unchecked Sendable {
         }
     }
 
-    /// From now on it accepts everything.
+    /// Makes the member accept every record from now on.
     func settleDown() { isDiligent = true }
 
-    /// Gives back what it has, and leaves.
+    /// Releases the member's acquired records and leaves the group.
     func leave() {
         host.run { [self] in
             isLeaving = true
@@ -69,10 +69,10 @@ public final class SimulatedShareMember: @unchecked Sendable {
         }
     }
 
-    /// Is gone from one moment to the next; the kernel says so.
+    /// Stops the member abruptly. The kernel closes its connections.
     func crash() { host.run { [self] in end() } }
 
-    /// Is gone without a word.
+    /// Cuts the host's power, so the brokers do not see the connections close.
     func losePower() {
         driver = nil
         host.losePower()
@@ -135,7 +135,7 @@ public final class SimulatedShareMember: @unchecked Sendable {
 
     private func draw(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
 
-    /// Now and then it works for longer than the records are its own.
+    /// Returns a random processing time, which occasionally exceeds the acquisition lock.
     private func workTime() -> Duration {
         if isDiligent { return .milliseconds(1) }
         return draw(0...19) == 0

@@ -3,15 +3,16 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// A thread of a Kafka Streams application (KIP-1071): a member of a streams group that takes the tasks which it is
-/// given, and gives up at once what it must. To the book a task is a partition; its topic is the part of the topology.
+/// A simulated Kafka Streams thread (KIP-1071). As a member of a streams group, it accepts assigned tasks and releases
+/// revoked tasks immediately. The `GroupBook` sees each task as a partition whose topic name is the subtopology id.
 final class SimulatedThread: SimulatedGroupMember, @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
     static let answerMax = Duration.seconds(3)
-    /// After how long it asks again when nobody has answered.
+    /// The backoff before a failed request is retried.
     static let pause = Duration.milliseconds(250)
-    /// Its application counts by another key: both parts have as many tasks as the topic has partitions.
+    /// The number of subtopologies. The application repartitions and counts, so both subtopologies have one task per
+    /// input partition.
     static let partCount = 2
 
     let number: Int
@@ -25,7 +26,7 @@ final class SimulatedThread: SimulatedGroupMember, @unchecked Sendable {
     private var epoch: Int32 = 0
     private var active: Set<TopicPartition> = []
     private var standby: Set<TopicPartition> = []
-    /// It takes nothing any more.
+    /// True once the member is leaving. It then accepts no more assignments.
     private var isLeaving = false
 
     init(
@@ -50,7 +51,7 @@ final class SimulatedThread: SimulatedGroupMember, @unchecked Sendable {
         host.run { [self] in
             isLeaving = true
             giveUpAll()
-            // Who does not hear of it misses this member for its session.
+            // If the coordinator misses this request, it keeps the member until the session times out.
             let request = heartbeat(-1)
             guard let coordinator else { return end() }
             driver?.call(
@@ -127,7 +128,7 @@ final class SimulatedThread: SimulatedGroupMember, @unchecked Sendable {
         request.memberID = "thread-\(number)"
         request.memberEpoch = epoch
         request.endpointInformationEpoch = -1
-        // What it has is told each time, for any answer may have been lost.
+        // Send the owned tasks in every heartbeat, because any response may have been lost.
         request.activeTasks = ids(active)
         request.standbyTasks = ids(standby)
         request.warmupTasks = []
@@ -163,7 +164,7 @@ final class SimulatedThread: SimulatedGroupMember, @unchecked Sendable {
 }
 
 extension ClientDriver {
-    /// Asks where the coordinator of a group is; nil if nobody says so now.
+    /// Sends FindCoordinator for a group. Calls `completion` with the coordinator's id, or with nil on any error.
     func findCoordinator(
         of group: Identifier, within patience: Duration, _ completion: @escaping (BrokerID?) -> Void
     ) {

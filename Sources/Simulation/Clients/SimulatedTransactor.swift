@@ -6,16 +6,16 @@ internal import Records
 internal import Wire
 internal import WireMessages
 
-/// A producer of transactions: it writes a record to some partitions, commits or aborts, and begins the next. It speaks
-/// the wire itself, in the versions of either protocol (KIP-98, 890).
+/// A transactional producer that repeatedly writes one record to each of some partitions and then commits or aborts. It
+/// builds its requests directly and supports both transaction protocols (KIP-98 and KIP-890).
 public final class SimulatedTransactor: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
-    /// Before something is asked again.
+    /// The backoff before a retry.
     static let pause = Duration.milliseconds(100)
     static let answerMax = Duration.seconds(3)
 
-    /// Whom a question goes to.
+    /// The destination of a request.
     private enum Place: Hashable {
         case coordinator
         case leader(Int32)
@@ -34,7 +34,7 @@ public final class SimulatedTransactor: @unchecked Sendable {
     private let partitionCount: Int32
     private let book: TransactionBook
     private let timeline: Timeline
-    /// Whether it speaks the protocol of `transaction.version` 2.
+    /// True if the producer uses the `transaction.version` 2 protocol, which bumps the epoch after every transaction.
     private let raisesEpoch: Bool
     private var random: PRNG
     private var driver: ClientDriver?
@@ -43,11 +43,11 @@ public final class SimulatedTransactor: @unchecked Sendable {
     private var epoch: Int16 = -1
     private var sequences: [Int32: Int32] = [:]
     private var turn: Turn?
-    /// Tells transactions of several lives of an id apart.
+    /// The incarnation number, which distinguishes producers that share a transactional id.
     private let life: Int
     private var turnCount = 0
     private var isFinishing = false
-    /// It has committed a last transaction, in all partitions.
+    /// True once the producer has committed its final transaction, which spans all partitions.
     public private(set) var isDone = false
 
     public init(
@@ -72,7 +72,7 @@ public final class SimulatedTransactor: @unchecked Sendable {
         }
     }
 
-    /// Is gone from one moment to the next.
+    /// Stops the producer abruptly and abandons its open transaction.
     public func crash() {
         host.run { [self] in
             driver?.close()
@@ -81,10 +81,10 @@ public final class SimulatedTransactor: @unchecked Sendable {
         }
     }
 
-    /// Commits a last transaction in all partitions.
+    /// Tells the producer to commit one final transaction that spans all partitions, and then to stop.
     public func finish() { isFinishing = true }
 
-    // MARK: The life of a transaction
+    // MARK: Transaction lifecycle
 
     private func begin() {
         var request = InitProducerIdRequest()
@@ -128,7 +128,7 @@ public final class SimulatedTransactor: @unchecked Sendable {
         }
     }
 
-    /// Writes to the partitions one after the other.
+    /// Writes to the transaction's partitions sequentially, starting at `index`.
     private func write(_ turn: Turn, _ index: Int) {
         guard index < turn.partitions.count else { return end(turn) }
         let partition = turn.partitions[index]
@@ -188,7 +188,7 @@ public final class SimulatedTransactor: @unchecked Sendable {
         }
     }
 
-    /// It was fenced, or its transaction took too long: it begins anew.
+    /// Abandons the transaction and reinitializes the producer, because it was fenced or the transaction timed out.
     private func failed(_ what: String, _ error: ErrorCode) {
         timeline.add("\(id)/\(life) fails to \(what): \(error.name)")
         giveUp()
@@ -200,7 +200,7 @@ public final class SimulatedTransactor: @unchecked Sendable {
         turn = nil
     }
 
-    // MARK: Questions
+    // MARK: Requests
 
     private func later(_ body: @escaping (SimulatedTransactor) -> Void) {
         let loop = host.runtime.loop
@@ -210,7 +210,7 @@ public final class SimulatedTransactor: @unchecked Sendable {
         }
     }
 
-    /// Asks until the answer says something, of whoever it is for by then.
+    /// Sends `request` and retries on retriable errors. The destination is looked up again before each retry.
     private func ask<Request: RequestMessage>(
         _ request: Request, in version: Int16, of place: Place,
         _ code: @escaping (Request.Response) -> ErrorCode,

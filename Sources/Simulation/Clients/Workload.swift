@@ -1,27 +1,27 @@
 internal import Client
 public import Model
 
-/// Producers and readers of one topic of a cluster, and the reading back that judges it.
+/// The producers and consumers of one topic, and the final read that verifies the topic's content.
 public final class Workload {
     public let topic: Identifier
     public let partitionCount: Int32
     public let history: History
-    /// Bytes that each record has beside its value, as a key that means nothing.
+    /// The size of the dummy key that pads each record.
     let paddingBytes: Int
     private let cluster: SimulatedCluster
     public let admin: SimulatedAdmin
     private let settings: [(name: String, value: String)]
     private var producers: [SimulatedProducer] = []
     private var reader: SimulatedReader?
-    /// Who reads what others have read long ago.
+    /// The extra consumer that rereads the topic from the start.
     private var latecomer: SimulatedReader?
 
     /// - Parameters:
-    ///   - settings: of the topic.
-    ///   - isVolatile: the topic asks for no sync, so nothing is promised about what it keeps.
-    ///   - paddingBytes: of each record, so that it lies in several sectors.
-    ///   - losesOld: the topic does not keep everything.
-    ///   - keyCount: the topic is compacted, and the records have so many keys (`History.keyCount`).
+    ///   - settings: The topic's configuration.
+    ///   - isVolatile: True if the topic does not fsync before it acknowledges, so it has no durability guarantee.
+    ///   - paddingBytes: The padding of each record, used to make records span several sectors.
+    ///   - losesOld: True if old records may be deleted.
+    ///   - keyCount: The number of keys if the topic is compacted (see `History.keyCount`).
     public init(
         on cluster: SimulatedCluster, topic: Identifier = "orders", partitionCount: Int32 = 3,
         settings: [(name: String, value: String)] = [], isVolatile: Bool = false,
@@ -44,7 +44,7 @@ public final class Workload {
         (0..<partitionCount).map { TopicPartition(topic, $0) }
     }
 
-    /// Makes the topic; whether that succeeds within `limit`.
+    /// Creates the topic. Returns false if that does not succeed within `limit`.
     public func createTopic(
         through node: BrokerID? = nil, within limit: Duration = .seconds(10)
     ) -> Bool {
@@ -52,7 +52,7 @@ public final class Workload {
         return cluster.time.pass(atMost: limit) { admin.topics.contains(topic) }
     }
 
-    /// Starts `count` producers, each with one to `burstMax` records every `interval`.
+    /// Starts `count` producers that each send between one and `burstMax` records every `interval`.
     public func start(
         _ count: Int, every interval: Duration = .milliseconds(5), burstMax: Int = 1,
         kind: ProducerKind = .exact
@@ -71,7 +71,7 @@ public final class Workload {
         }
     }
 
-    /// Reads along from now on, from the replica in `rack` if there is one.
+    /// Starts a consumer that tails the topic. It fetches from the replica in `rack` if there is one.
     public func startReading(in rack: Identifier = "") {
         let reader = makeReader(in: rack)
         reader.onRecord = { [history, checker = cluster.checker] text, offset, place in
@@ -82,7 +82,7 @@ public final class Workload {
         reader.start()
     }
 
-    /// Another reader begins at the beginning; the one before it goes.
+    /// Starts an extra consumer at the earliest offset, and closes the previous extra consumer.
     public func readAgain() {
         latecomer?.close()
         let reader = makeReader()
@@ -103,19 +103,19 @@ public final class Workload {
         return reader
     }
 
-    /// Sends no more; what is under way goes on.
+    /// Stops sending new records. Records in flight still complete.
     public func stopSending() { for producer in producers { producer.stop() } }
 
-    /// Nothing is under way.
+    /// True if no records are in flight.
     public var isIdle: Bool { producers.allSatisfy(\.isIdle) }
 
-    /// Stops sending and waits for what is under way; whether that ends within `limit`.
+    /// Stops sending and waits for the records in flight. Returns false if they do not complete within `limit`.
     public func stop(within limit: Duration = .seconds(90)) -> Bool {
         stopSending()
         return cluster.time.pass(atMost: limit) { isIdle }
     }
 
-    /// Reads everything and reports what is wrong to the cluster's checker.
+    /// Reads the whole topic and reports any violations to the cluster's checker.
     public func check(within limit: Duration = .seconds(30)) {
         let last = makeReader()
         last.start()
@@ -127,7 +127,7 @@ public final class Workload {
             cluster.checker.report(
                 .comesBack, "\(topic): not everything that was acknowledged could be read")
         }
-        // What was written without an acknowledgement lies at the end.
+        // Wait for unacknowledged records, which may follow the last acknowledged one.
         cluster.time.pass(.seconds(1))
         reader?.close()
         latecomer?.close()

@@ -1,6 +1,6 @@
 public import Model
 
-/// Which nodes a cluster has, and how they are set up.
+/// The topology and configuration of a simulated cluster.
 public struct ClusterPlan: Sendable {
     public enum Role: String, Sendable {
         case combined = "broker,controller"
@@ -17,27 +17,28 @@ public struct ClusterPlan: Sendable {
     }
 
     public var members: [Member]
-    /// The voters stand in the log with their directory ids (kraft.version 1), not in the settings.
+    /// True if the voters are stored in the metadata log with their directory ids (`kraft.version` 1) rather than
+    /// configured statically.
     public var keepsVotersInLog = false
-    /// How many log directories a node has.
+    /// The number of log directories per node.
     public var directoryCount = 1
-    /// Each broker is in a rack of its own, and consumers read from the one in theirs (KIP-392).
+    /// If true, each broker has its own rack and consumers fetch from the replica in their rack (KIP-392).
     public var readsNearby = false
     /// Controller listeners have their own event loop, as in a real process. Otherwise they share the data loops,
     /// which keeps the histories of recorded seeds.
     public var hasControllerListenerLoop = false
     /// Lines of `server.properties` for all nodes.
     public var settings: [String] = []
-    /// Lines for nodes that are brokers only.
+    /// Additional `server.properties` lines for broker-only nodes.
     public var brokerSettings: [String] = []
 
-    /// Nodes that are both.
+    /// Returns a plan with `count` nodes that are both broker and controller.
     public static func combined(_ count: Int) -> ClusterPlan {
         ClusterPlan(
             members: (1...count).map { Member(id: BrokerID(Int32($0)), role: .combined) })
     }
 
-    /// Controllers with the first ids, then brokers.
+    /// Returns a plan with dedicated controllers and brokers. The controllers get the lowest ids.
     public static func separate(controllers: Int, brokers: Int) -> ClusterPlan {
         ClusterPlan(
             members: (1...controllers + brokers).map {
@@ -48,14 +49,14 @@ public struct ClusterPlan: Sendable {
 
     var controllers: [Member] { members.filter(\.role.isController) }
 
-    /// The log directories of each node; the metadata lies in the first.
+    /// The log directories of each node. The first one holds the metadata log.
     var directories: [String] {
         (1...directoryCount).map {
             $0 == 1 ? SimulatedNode.dataDirectory : "\(SimulatedNode.dataDirectory)\($0)"
         }
     }
 
-    /// In words, for one who reads of a seed.
+    /// A short description of the topology, for a seed's report.
     public var description: String {
         let both = members.filter { $0.role == .combined }.count
         let shape =

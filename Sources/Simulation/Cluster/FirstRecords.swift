@@ -5,7 +5,8 @@ internal import Model
 internal import Records
 internal import Wire
 
-/// What formatting lays down for a new cluster: a snapshot's form around its first records.
+/// The initial snapshots that formatting writes for a new cluster: the bootstrap records between a snapshot header and
+/// footer.
 enum FirstRecords {
     static func bytes(now: Timestamp) throws -> SharedBytes {
         var writer = ByteWriter(capacity: 1024)

@@ -1,9 +1,9 @@
 internal import Model
 internal import Wire
 
-/// What runs do to whole nodes, beside killing and pausing them.
+/// Node-level fault injection and recovery, other than killing and pausing.
 extension SimulatedCluster {
-    /// The other nodes hear nothing of it, nor it of them; clients reach it as before.
+    /// Partitions `node` from all other nodes in both directions. Clients can still reach it.
     func isolate(_ node: SimulatedNode) {
         for other in nodes where other !== node {
             cut(from: node, to: other)
@@ -11,7 +11,7 @@ extension SimulatedCluster {
         }
     }
 
-    /// The metadata comes late to a node, and the controller's answers to what it asks do not.
+    /// Delays the node's metadata Fetch responses. The controller's responses to other requests are not delayed.
     func delayNews(to node: SimulatedNode, by length: Duration) {
         guard let controller else { return }
         network.delayAll(
@@ -19,7 +19,7 @@ extension SimulatedCluster {
             answering: .fetch, by: length)
     }
 
-    /// All links are whole, and all nodes run.
+    /// Heals all links, and starts or resumes every node.
     func makePeace() {
         heal()
         for node in nodes {

@@ -1,8 +1,7 @@
 internal import Configuration
 internal import Model
 
-/// A whole cluster in one thread: its nodes, their disks, the network between them, and clients. One
-/// seed is one history.
+/// A complete cluster on one thread: nodes, disks, network and clients. The seed determines its entire history.
 public final class SimulatedCluster {
     static let clusterID = "c2ltdWxhdGVkLWNsdXN0ZQ"
 
@@ -17,16 +16,16 @@ public final class SimulatedCluster {
 
     public let plan: ClusterPlan
 
-    /// Makes a cluster of combined nodes that are formatted and not started.
+    /// Creates a cluster of combined nodes that are formatted but not started.
     ///
-    /// - Parameter settings: lines of `server.properties` for all nodes.
+    /// - Parameter settings: Lines of `server.properties` for all nodes.
     public convenience init(seed: UInt64, nodeCount: Int = 3, settings: [String] = []) {
         var plan = ClusterPlan.combined(nodeCount)
         plan.settings = settings
         self.init(seed: seed, plan)
     }
 
-    /// Makes a cluster whose nodes are formatted and not started.
+    /// Creates a cluster whose nodes are formatted but not started.
     public init(seed: UInt64, _ plan: ClusterPlan) {
         self.seed = seed
         self.plan = plan
@@ -65,7 +64,7 @@ public final class SimulatedCluster {
         }
     }
 
-    /// Lets go of everything: the world is not used any more.
+    /// Releases all resources. The cluster must not be used afterwards.
     public func end() {
         time.end()
         network.end()
@@ -78,14 +77,14 @@ public final class SimulatedCluster {
 
     public var controller: SimulatedNode? { nodes.first { $0.isRunning && $0.isController } }
 
-    /// Goes on until all nodes serve; whether they do within `limit`.
+    /// Advances time until all nodes serve clients. Returns false if that does not happen within `limit`.
     public func allServe(within limit: Duration) -> Bool {
         time.pass(atMost: limit) { nodes.allSatisfy { $0.isServing } }
     }
 
     // MARK: Links
 
-    /// Cuts the way from one node to another.
+    /// Cuts the link from one node to another, in that direction only.
     public func cut(from: SimulatedNode, to: SimulatedNode) {
         timeline.add("link \(from.id.rawValue) -> \(to.id.rawValue) is cut")
         network.cut(from: from.host, to: to.host)
@@ -98,7 +97,7 @@ public final class SimulatedCluster {
 
     // MARK: Clients
 
-    /// A client's host, with a loop.
+    /// Creates a client host with its own event loop.
     public func makeClient() -> SimulatedClientHost {
         clientCount += 1
         let host = "10.0.1.\(clientCount)"

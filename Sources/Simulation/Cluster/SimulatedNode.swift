@@ -7,9 +7,9 @@ public import Model
 internal import Ports
 internal import Telemetry
 
-/// A host with a disk, on which a node of the cluster lives, dies and is started again.
+/// A host with a disk, on which one node of the cluster can be started, crashed and restarted.
 public final class SimulatedNode: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
     public static let dataDirectory = "/data"
     static let dataLoops = 2
@@ -19,11 +19,11 @@ public final class SimulatedNode: @unchecked Sendable {
     public let id: BrokerID
     public let role: ClusterPlan.Role
     public let disk: SimulatedDisk
-    /// The clock on the wall of the host.
+    /// The host's wall clock.
     public let clock = WallClock()
-    /// The identity of the formatted directory: another after the disk was exchanged.
+    /// The id of the metadata log directory. It changes when the disk is replaced.
     public private(set) var directoryID: DirectoryID
-    /// Its log directories, the one with the metadata first.
+    /// The node's log directories. The first one holds the metadata log.
     public let directories: [String]
     private let configuration: NodeConfiguration
     private let network: SimulatedNetwork
@@ -31,15 +31,15 @@ public final class SimulatedNode: @unchecked Sendable {
     private let checker: Checker
     private let timeline: Timeline
     private var entropy: PRNG
-    /// Number of the present life, from 1.
+    /// The number of the current process incarnation, starting at 1.
     private var life = 0
     private var process: SimulatedProcess?
     private let hasListenerLoop: Bool
-    /// What ran in each life.
+    /// The server and loops of each incarnation.
     private var servers: [(server: BrokerServer, loops: [SimulatedLoop])] = []
-    /// The node serves clients.
+    /// True while the node serves clients.
     public private(set) var isServing = false
-    /// Why the node ended by itself.
+    /// The error with which the node exited on its own, or nil.
     public private(set) var failure: String?
 
     init(
@@ -64,7 +64,7 @@ public final class SimulatedNode: @unchecked Sendable {
 
     static func host(of id: BrokerID) -> String { "10.0.0.\(id.rawValue)" }
 
-    /// Whose host that is; nil for a client's.
+    /// Returns the id of the node on `host`, or nil for a client host.
     static func id(of host: String) -> BrokerID? {
         let prefix = "10.0.0."
         guard host.hasPrefix(prefix) else { return nil }
@@ -74,17 +74,17 @@ public final class SimulatedNode: @unchecked Sendable {
     public var host: String { Self.host(of: id) }
     public var isRunning: Bool { process?.isAlive == true }
     public var isPaused: Bool { process?.isPaused == true }
-    /// What the controllers of the quorum believe, for those who place faults.
+    /// True if the node considers itself the quorum leader. Fault injection uses this to choose its targets.
     public private(set) var isController = false
 
-    /// The metadata as the node has published it last.
+    /// The metadata image that the node published most recently.
     public private(set) var metadata: MetadataImage?
 
     // MARK: Formatting
 
-    /// What `storage format` does.
+    /// Formats the node's directories, as `storage format` does.
     ///
-    /// - Parameter voters: the first voters of the quorum, if the log is to name them.
+    /// - Parameter voters: The initial voters of a dynamic quorum. Empty for a static quorum.
     func format(clusterID: String, voters: [VotersRecord.Voter]) {
         let installer = SimulatedProcess(host: host, time: time, clock: clock)
         let fileSystem = SimulatedFileSystem(disk, installer)
@@ -117,7 +117,7 @@ public final class SimulatedNode: @unchecked Sendable {
         installer.end()
     }
 
-    /// This node as a voters record names it.
+    /// This node's entry in a `VotersRecord`.
     var asVoter: VotersRecord.Voter {
         var endpoint = VotersRecord.Endpoint()
         endpoint.name = "CONTROLLER"
@@ -132,8 +132,8 @@ public final class SimulatedNode: @unchecked Sendable {
         return voter
     }
 
-    /// The disk dies, and an operator puts an empty one in its place and formats it. Kafka's rule is a new
-    /// directory id; to keep the old one is what nobody should do.
+    /// Replaces the disk with an empty one and formats it, as an operator would after a disk failure. Kafka requires a
+    /// new directory id, so `keepsDirectoryID` simulates an operator error.
     public func replaceDisk(keepsDirectoryID: Bool = false) {
         losePower()
         let former = disk.wipe()
@@ -144,9 +144,9 @@ public final class SimulatedNode: @unchecked Sendable {
         format(clusterID: SimulatedCluster.clusterID, voters: [])
     }
 
-    // MARK: Lives
+    // MARK: Process lifecycle
 
-    /// Starts the process. The node serves some time later, if the others let it.
+    /// Starts the process. The node serves clients later, once it has joined the cluster.
     public func start() {
         guard !isRunning else { return }
         life += 1
@@ -179,13 +179,13 @@ public final class SimulatedNode: @unchecked Sendable {
         }
     }
 
-    /// Does something on the broker's first loop, soon: for tests that ask of it what no client can.
+    /// Posts `work` to the broker's first loop. Tests use this for operations that no client API offers.
     func run(_ work: @escaping @Sendable (BrokerServer) -> Void) {
         guard isRunning, let (server, loops) = servers.last else { return }
         loops[0].post { work(server) }
     }
 
-    /// The world is over: what is left of the node's lives may go.
+    /// Releases the resources of all incarnations at the end of the simulation.
     func end() {
         for (server, loops) in servers {
             for loop in loops { _ = time.run(as: loop) { server.letGo(on: loop) } }
@@ -229,7 +229,7 @@ public final class SimulatedNode: @unchecked Sendable {
     }
 
     private func watch(_ server: BrokerServer, _ loop: SimulatedLoop, _ life: Checker.Life) {
-        // What was seen of each replica, in the order in which the loop shows them: mostly nothing has changed.
+        // The last observed state of each replica, in the loop's iteration order. Unchanged replicas are skipped.
         var seen: [ReplicaGlance] = []
         loop.afterTurn = { [checker, disk] in
             guard let standing = server.standingFacts(on: loop) else { return }
@@ -242,8 +242,8 @@ public final class SimulatedNode: @unchecked Sendable {
             var index = 0
             server.forEachReplica(on: loop) { glance, facts in
                 defer { index += 1 }
-                // A leader may have told what it committed before the power failed in this turn. A follower has
-                // told nobody what it knows, and its disk has just lost some of it.
+                // If the power failed in this turn, check only leaders. A leader may already have exposed its high
+                // watermark. A follower has not, and its disk has just lost some of the data below it.
                 guard glance.isLeader || loop.process.isAlive else { return }
                 if isSuspect { checker.checkLease(facts(), of: life.node) }
                 if index < seen.count {
@@ -275,7 +275,7 @@ public final class SimulatedNode: @unchecked Sendable {
         isController = false
     }
 
-    /// `kill -9`: what was written stays written, the kernel closes the connections.
+    /// Kills the process, as `kill -9` does. Written data is kept, and the kernel closes the connections.
     public func kill() {
         guard let process else { return }
         timeline.add("node \(id.rawValue) is killed")
@@ -283,7 +283,7 @@ public final class SimulatedNode: @unchecked Sendable {
         ended()
     }
 
-    /// The power fails: nobody hears of it, and what was not synced is lost, wholly or partly.
+    /// Cuts the host's power. Peers are not notified, and unsynced data is lost wholly or partly.
     public func losePower() {
         guard let process else { return }
         timeline.add("node \(id.rawValue) loses power")
@@ -293,7 +293,7 @@ public final class SimulatedNode: @unchecked Sendable {
         ended()
     }
 
-    /// The power fails in the middle of the disk's `count`-th change from now on.
+    /// Schedules a power loss in the middle of an event, after `count` more disk operations.
     public func losePower(afterOperations count: Int) {
         guard let process else { return }
         disk.losePower(afterOperations: count) { [weak self] in
@@ -306,13 +306,13 @@ public final class SimulatedNode: @unchecked Sendable {
         }
     }
 
-    /// SIGSTOP.
+    /// Pauses the process, as SIGSTOP does.
     public func pause() {
         timeline.add("node \(id.rawValue) is stopped")
         process?.pause()
     }
 
-    /// SIGCONT.
+    /// Resumes the process, as SIGCONT does.
     public func resume() {
         guard isPaused else { return }
         timeline.add("node \(id.rawValue) goes on")

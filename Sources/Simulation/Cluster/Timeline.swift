@@ -1,14 +1,14 @@
 internal import Model
 
-/// The last things that happened, in words: what a failed seed shows. A run that only wants to know whether
-/// something fails keeps none: the seed can be played again.
+/// A ring buffer of recent events as text, printed when a seed fails. A run that only needs to detect failure disables
+/// recording, because the seed can be replayed.
 public final class Timeline: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
-    /// Lines that are kept.
+    /// The maximum number of lines retained.
     static let linesMax = 20_000
 
-    /// Whether lines are kept.
+    /// Whether lines are recorded.
     public var isRecording = true
     private let time: VirtualTime
     private let start: Instant
@@ -20,7 +20,7 @@ public final class Timeline: @unchecked Sendable {
         start = time.now
     }
 
-    /// `line` is made only if it is kept.
+    /// Appends a line. `line` is evaluated only while recording is enabled.
     public func add(_ line: @autoclosure () -> String) {
         guard isRecording else { return }
         let entry = (at: time.now, text: line())
@@ -32,7 +32,7 @@ public final class Timeline: @unchecked Sendable {
         }
     }
 
-    /// The last `count` lines that `isWanted`, oldest first.
+    /// Returns the last `count` lines that satisfy `isWanted`, oldest first.
     public func last(_ count: Int, where isWanted: (String) -> Bool = { _ in true }) -> [String] {
         let all = lines[next...] + lines[..<next]
         return all.filter { isWanted($0.text) }.suffix(count).map { "\(elapsed($0.at)) \($0.text)" }
@@ -40,7 +40,7 @@ public final class Timeline: @unchecked Sendable {
 
     var now: Instant { time.now }
 
-    /// How long the world had run: seconds, to the microsecond.
+    /// The elapsed virtual time in seconds, formatted with microsecond precision.
     public var elapsed: String { elapsed(time.now) }
 
     private func elapsed(_ instant: Instant) -> String {

@@ -1,9 +1,9 @@
 internal import Bytes
 internal import Model
 
-/// A file on a simulated disk, whatever its names: what programs see, and what would survive.
+/// A file on a simulated disk, comparable to an inode. It holds both the visible and the durable content.
 final class DiskFile {
-    /// What was done to the file since it was last synced.
+    /// A modification since the file's last fsync.
     enum Change {
         case wrote(SharedBytes, at: Int)
         case resized(to: Int)
@@ -14,14 +14,14 @@ final class DiskFile {
     let number: UInt64
     private(set) var content = Extents()
     private var durable = Extents() { didSet { durableVersion += 1 } }
-    /// Raised with each change of what is durable.
+    /// Incremented whenever the durable content changes.
     private(set) var durableVersion = 0
     private var changes: [Change] = []
-    /// By the clock of who wrote.
+    /// The modification time, according to the writer's wall clock.
     var lastWritten = Timestamp(0)
     /// Number of changes that are durable.
     private var changesDurable = 0
-    /// From where on the content, and the durable content, are others than when they were last looked at.
+    /// The lowest offsets at which the visible and the durable content changed since the checker last read them.
     private var dirtyFrom = 0
     private var durablyDirtyFrom = 0
 
@@ -40,9 +40,9 @@ final class DiskFile {
         changes.append(.resized(to: size))
     }
 
-    // MARK: Damage
+    // MARK: Corruption
 
-    /// The platter forgets: one bit of what is durable is another from now on. Whether there was such a byte.
+    /// Flips one bit of the durable content to simulate bit rot. Returns false if `offset` is beyond the durable size.
     func flipBit(_ bit: Int, at offset: Int) -> Bool {
         guard offset < durable.size else { return false }
         let flipped = durable.read(at: offset, count: 1)[0] ^ (1 << UInt8(bit & 7))
@@ -53,7 +53,7 @@ final class DiskFile {
         return true
     }
 
-    /// What is there now is all that is durable: somebody changed the file while nobody looked.
+    /// Resizes the file and makes its current content durable, to simulate a modification from outside the broker.
     func settle(at size: Int) {
         content.resize(to: size)
         durable = content
@@ -63,21 +63,21 @@ final class DiskFile {
         changes = []
     }
 
-    /// What a power loss could not take.
+    /// The content that is guaranteed to survive a power loss.
     var durableContent: Extents { durable }
 
-    /// Everything that was done to it is durable.
+    /// True if the file has no unsynced changes.
     var isDurable: Bool { changes.isEmpty }
 
-    // MARK: Being looked at
+    // MARK: Change tracking
 
-    /// From where on the content changed since this was last asked; for the one who follows the file.
+    /// Returns the lowest offset modified since the previous call, or `Int.max` if none was. Supports one reader only.
     func takeDirt() -> Int {
         defer { dirtyFrom = .max }
         return dirtyFrom
     }
 
-    /// The same for the durable content.
+    /// Like `takeDirt`, but for the durable content.
     func takeDurableDirt() -> Int {
         defer { durablyDirtyFrom = .max }
         return durablyDirtyFrom
@@ -85,7 +85,7 @@ final class DiskFile {
 
     // MARK: Syncs
 
-    /// What a sync that begins now will make durable.
+    /// A snapshot taken when an fsync starts. It is the content that the fsync will make durable.
     struct Mark {
         fileprivate let content: Extents
         fileprivate let changes: Int
@@ -107,8 +107,8 @@ final class DiskFile {
         changesDurable = mark.changes
     }
 
-    /// What the platter holds after a power loss: of what was not synced nothing, all, whole sectors in any
-    /// choice, or everything up to the middle of one write.
+    /// Returns the file as found after a power loss. Of the unsynced changes it keeps none, all, a random subset of
+    /// sectors, or a prefix that ends in a torn write.
     func survivor(_ random: inout PRNG) -> DiskFile {
         let file = DiskFile(number: number)
         var left = durable
@@ -130,7 +130,7 @@ final class DiskFile {
         for change in changes {
             switch change {
             case .resized(let size):
-                // Blocks that a cut freed are not those written later: what follows is lost with it.
+                // Writes after a truncation go to new blocks, so losing the truncation also loses them.
                 guard random.below(2) == 0 else { return }
                 left.resize(to: size)
             case .wrote(let bytes, let offset):
@@ -160,18 +160,18 @@ final class DiskFile {
     }
 }
 
-/// A directory: the names programs see, and those that would survive.
+/// A directory on a simulated disk, with both its visible and its durable entries.
 final class DiskDirectory {
     let number: UInt64
     private(set) var entries: [String: DiskEntry] = [:]
     private(set) var durable: [String: DiskEntry] = [:]
-    /// What is said of a log's segments, by `entries` and by `durable`.
+    /// The log segment files among `entries` and among `durable`, respectively.
     private(set) var segments = SegmentNames()
     private(set) var durableSegments = SegmentNames()
 
     init(number: UInt64) { self.number = number }
 
-    /// As it is found after the power was lost.
+    /// Creates a directory as found after a power loss, with all entries durable.
     init(number: UInt64, holding entries: [String: DiskEntry]) {
         self.number = number
         self.entries = entries
@@ -180,13 +180,13 @@ final class DiskDirectory {
         durableSegments = segments
     }
 
-    /// Gives `name` to an entry, or to none.
+    /// Binds `name` to `entry`, or removes the name if `entry` is nil.
     func set(_ name: String, _ entry: DiskEntry?) {
         entries[name] = entry
         segments.set(name, entry)
     }
 
-    /// The same as a power loss would leave it.
+    /// Like `set`, but for the entries that survive a power loss.
     func setDurably(_ name: String, _ entry: DiskEntry?) {
         durable[name] = entry
         durableSegments.set(name, entry)
@@ -205,16 +205,16 @@ enum DiskEntry {
     }
 }
 
-/// One change of names. A rename is one: after a power loss it happened or it did not.
+/// An atomic change of directory entries. A rename is a single change, so a power loss keeps all of it or none of it.
 struct NameChange {
     struct Name {
         let directory: DiskDirectory
         let name: String
     }
 
-    /// Where the entry goes away, if it is still that one.
+    /// The name to remove, provided that it still refers to `entry`.
     var removed: Name?
-    /// Where it appears.
+    /// The name to add.
     var added: Name?
     let entry: DiskEntry
 

@@ -1,9 +1,9 @@
 internal import Bytes
 internal import Model
 
-/// The content of a file: runs of bytes that do not overlap, by offset. What lies between is zeros.
+/// The content of a file, stored as non-overlapping byte runs sorted by offset. Gaps read as zeros.
 ///
-/// A copy costs nothing until it is changed, so the durable content beside the written one is cheap.
+/// The value is copy-on-write, so keeping the durable content next to the visible content is cheap.
 struct Extents {
     private struct Run {
         var start: Int
@@ -11,8 +11,8 @@ struct Extents {
         var end: Int { start + bytes.count }
     }
 
-    /// Above so many runs the last ones are joined: a write after a sync copies the list of runs, joining copies the
-    /// bytes.
+    /// The number of runs above which the trailing runs are merged. This balances two costs: a write after an fsync
+    /// copies the list of runs, and merging copies the bytes.
     private static let runsMax = 32
 
     private var runs: [Run] = []
@@ -50,8 +50,8 @@ struct Extents {
         if runs.count > Self.runsMax { join() }
     }
 
-    /// Joins all runs but those first ones that are longer than what lies behind them, so that a byte is not copied
-    /// each time.
+    /// Merges the trailing runs. Leading runs that are longer than all data after them are left alone, so that the same
+    /// bytes are not copied on every merge.
     private mutating func join() {
         let first = runs.firstIndex { $0.bytes.count <= size - $0.end } ?? 0
         let start = runs[first].start

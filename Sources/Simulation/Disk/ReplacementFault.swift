@@ -1,7 +1,7 @@
-/// Small files cannot be replaced, while all else of a disk is well. Each is written beside itself as `.tmp`, synced
-/// and renamed; one of these steps fails.
+/// A fault that breaks the atomic replacement of small files while the rest of the disk works. A replacement writes a
+/// `.tmp` file, fsyncs it and renames it. The fault makes one of these steps fail.
 public struct ReplacementFault: Equatable, Sendable {
-    /// The step that fails, by its system call: a sync for good, the others for want of room.
+    /// The system call that fails. `sync` fails with an I/O error, and the others fail with `ENOSPC`.
     public enum Step: String, Sendable, CaseIterable {
         case open
         case write = "pwrite"
@@ -10,10 +10,10 @@ public struct ReplacementFault: Equatable, Sendable {
     }
 
     let step: Step
-    /// How the names of the files end.
+    /// The name suffix of the affected files.
     let names: String
 
-    /// - Parameter names: how the names of the files end; all that are replaced, if it is empty.
+    /// - Parameter names: The name suffix of the affected files. An empty suffix matches every replaced file.
     public init(_ step: Step, of names: String = "") {
         self.step = step
         self.names = names

@@ -1,13 +1,13 @@
 internal import Model
 
-/// The names in a directory that say which segments a log has, in their order, for who looks after each change at logs
-/// of hundreds.
+/// A sorted index of the segment and snapshot files in a directory. It lets the checker inspect logs with hundreds of
+/// segments after every change.
 struct SegmentNames {
     enum Kind: String, CaseIterable {
         case log = ".log"
-        /// Rewritten, and soon to take the place of what it was made from.
+        /// A fully rewritten segment that is about to replace its source segments.
         case swap = ".log.swap"
-        /// Not rewritten to the end.
+        /// A segment whose rewrite has not finished.
         case cleaned = ".cleaned"
         case snapshot = ".checkpoint"
     }
@@ -20,7 +20,7 @@ struct SegmentNames {
     }
 
     private(set) var rows: [Row] = []
-    /// Raised with each change.
+    /// Incremented on every change.
     private(set) var version = 1
 
     mutating func set(_ name: String, _ entry: DiskEntry?) {
@@ -33,11 +33,11 @@ struct SegmentNames {
         rows.insert(Row(base: base, name: name, kind: kind, file: file), at: place)
     }
 
-    /// Of the offset at the beginning of a name.
+    /// The number of digits of the base offset at the start of a file name.
     private static let digits = 20
 
     private static func kind(of name: String) -> Kind? {
-        // Most are indexes.
+        // Most files are indexes, so reject them first.
         guard !name.hasSuffix("index") else { return nil }
         return Kind.allCases.first { name.hasSuffix($0.rawValue) }
     }

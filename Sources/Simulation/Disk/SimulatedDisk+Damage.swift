@@ -1,9 +1,9 @@
 public import Bytes
 
-/// What happens to a disk behind the back of those who use it, and looking at it from outside. Paths are those
-/// a process uses; the host's own process need not run.
+/// Corruption and inspection of a disk from outside the file system API. Paths are the same as a process would use, and
+/// the host's process does not have to be running.
 extension SimulatedDisk {
-    /// All files, in the order of their names.
+    /// The paths of all files, sorted by name.
     public var paths: [String] {
         var found: [String] = []
         collect(root, "", &found)
@@ -24,17 +24,17 @@ extension SimulatedDisk {
         return file
     }
 
-    /// What a process would read; nil if there is no such file.
+    /// Returns the file's content as a process would read it, or nil if the file does not exist.
     public func bytes(of path: String) -> SharedBytes? {
         file(at: path).map { $0.content.read(at: 0, count: $0.content.size) }
     }
 
-    /// What is certain to be left of a file after a power loss; nil if there is no such file.
+    /// Returns the file's content that is guaranteed to survive a power loss, or nil if the file does not exist.
     public func durableBytes(of path: String) -> SharedBytes? {
         file(at: path).map { $0.durableContent.read(at: 0, count: $0.durableContent.size) }
     }
 
-    /// Flips a bit at rest. Whether there was such a durable byte.
+    /// Flips one bit of a file's durable content. Returns false if the file or the durable byte does not exist.
     @discardableResult
     public func flipBit(_ bit: Int, ofByte offset: Int, in path: String) -> Bool {
         guard let file = file(at: path), file.flipBit(bit, at: offset) else { return false }
@@ -43,7 +43,7 @@ extension SimulatedDisk {
         return true
     }
 
-    /// Makes a file `size` bytes long, durably.
+    /// Durably truncates or extends a file to `size` bytes.
     public func resize(_ path: String, to size: Int) {
         guard let file = file(at: path) else { return }
         file.settle(at: size)
@@ -51,7 +51,7 @@ extension SimulatedDisk {
         time.trace.note(.fault, 3, file.number, UInt64(size), at: time.now)
     }
 
-    /// Removes a file, or a directory with all that is in it, durably.
+    /// Durably removes a file, or a directory and its contents.
     public func remove(_ path: String) {
         guard let place = place(of: path), let entry = place.directory.entries[place.name] else {
             return

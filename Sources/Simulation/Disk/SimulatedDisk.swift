@@ -2,12 +2,12 @@ internal import Bytes
 public import Model
 public import Ports
 
-/// The disk of one host. It outlives the processes that use it, and tells what a power loss leaves.
+/// The simulated disk of one host. It outlives the processes that use it and models what survives a power loss.
 ///
-/// Nothing is durable before it was synced: bytes of a file by `sync` of the file, names by `syncDirectory`
-/// of the directory they stand in. A process that is killed loses nothing.
+/// File content becomes durable through `sync` on the file, and directory entries through `syncDirectory` on the parent
+/// directory. Killing a process loses no data.
 public final class SimulatedDisk: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
     let time: VirtualTime
     private var random: PRNG
@@ -17,46 +17,47 @@ public final class SimulatedDisk: @unchecked Sendable {
             durableNamesVersion += 1
         }
     }
-    /// Raised whenever other names than before may be durable, in any directory.
+    /// Incremented whenever the durable entries of any directory may have changed.
     private(set) var durableNamesVersion = 0
-    /// Directories by path, until one of them is made, moved or removed: they are asked for all the time.
+    /// A cache of directories by path, because lookups are frequent. It is cleared when a directory is created, moved
+    /// or removed.
     private var directories: [String: DiskDirectory] = [:]
     private var nextNumber: UInt64 = 1
     private var nameChanges: [NameChange] = []
     private var locks: [String: SimulatedProcess] = [:]
 
-    /// How long a sync takes, in microseconds; one in forty takes thirty times as long.
+    /// The range of fsync latencies in microseconds. One fsync in forty takes thirty times as long.
     public var syncLength = usualSyncLength
     private static let usualSyncLength = 60...600
     /// Added to the length of every sync.
     public var extraSyncLength = Duration.zero
-    /// Syncs that began do not end before.
+    /// No fsync completes before this time.
     public private(set) var stalledUntil = Instant.zero
-    /// Writes find no room.
+    /// If true, writes fail with `ENOSPC`.
     public var isFull = false { didSet { noteFault() } }
-    /// How often its files were changed by nobody's program.
+    /// The number of times that a file on this disk was corrupted by fault injection.
     var damageCount = 0
-    /// Syncs fail.
+    /// If true, every fsync fails with an I/O error.
     public var failsSyncs = false { didSet { noteFault() } }
-    /// Directories of which syncs fail, while the others are well: a disk of several.
+    /// Directories in which fsync fails while other directories work. This simulates one failing disk among several.
     public var failingDirectories: Set<String> = [] { didSet { noteFault() } }
-    /// Directories of which nothing can be read or written.
+    /// Directories in which all reads and writes fail.
     public var deadDirectories: Set<String> = [] { didSet { noteFault() } }
-    /// Small files cannot be replaced.
+    /// The fault that currently breaks the atomic replacement of small files, if any.
     public var replacementFault: ReplacementFault? { didSet { noteFault() } }
-    /// What its node is told. Files open all the same.
+    /// The file descriptor availability reported to the node. Opening a file succeeds regardless of this value.
     public var descriptorSupply = DescriptorSupply.ample
-    /// One of the threads that sync and write for a process hangs, by its number.
+    /// The number of the process's flusher thread that hangs, and the time at which it continues.
     private var hanging: (thread: Int, until: Instant) = (0, .zero)
-    /// Syncs are said to have succeeded, and nothing is durable.
+    /// If true, fsync reports success without making anything durable.
     public var liesAboutSyncs = false { didSet { noteFault() } }
-    /// Something was wrong with it since the present process of its host was started: that one may give it up.
+    /// True if the disk has had a fault since the host's current process started. The process may then take it offline.
     private(set) var hasFailed = false
 
-    /// The power fails in the middle of the operation with this number from now on.
+    /// The number of disk operations that still complete before the scheduled power loss.
     private var operationsLeft: Int?
     private var whenPowerFails: (() -> Void)?
-    /// What the power loss left, once it came in the middle of an event.
+    /// The directory tree that survives, captured when the power failed in the middle of an event.
     private var survivors: DiskDirectory?
 
     public init(time: VirtualTime, seed: UInt64) {
@@ -66,7 +67,7 @@ public final class SimulatedDisk: @unchecked Sendable {
 
     // MARK: Faults
 
-    /// Nothing is wrong with the disk any more, and its power will not fail.
+    /// Clears all faults and cancels any scheduled power loss.
     public func recover() {
         operationsLeft = nil
         whenPowerFails = nil
@@ -83,22 +84,22 @@ public final class SimulatedDisk: @unchecked Sendable {
         liesAboutSyncs = false
     }
 
-    /// Syncs hang for so long.
+    /// Blocks all fsyncs for `length`.
     public func stall(for length: Duration) {
         stalledUntil = time.now + length
         noteFault()
     }
 
-    /// What one of the disk's threads was given waits for so long, while the others go on.
+    /// Blocks one flusher thread for `length` while the other threads continue.
     public func hang(thread: Int, for length: Duration) {
         hanging = (thread, time.now + length)
         noteFault()
     }
 
-    /// Until when a thread hangs.
+    /// Returns the time until which `thread` is blocked.
     func hangsUntil(thread: Int) -> Instant { thread == hanging.thread ? hanging.until : .zero }
 
-    /// Whether syncs, or some of them, do not end.
+    /// True while fsyncs are stalled or a flusher thread is blocked.
     var isHanging: Bool { max(stalledUntil, hanging.until) > time.now }
 
     private func noteFault() {
@@ -108,19 +109,19 @@ public final class SimulatedDisk: @unchecked Sendable {
         if !isWell || isHanging { hasFailed = true }
     }
 
-    /// Its host's next process begins to use it: one that may meet what was damaged before.
+    /// Resets `hasFailed` for a new process on the host. It stays true if the process could find earlier corruption.
     func processStarts() {
         hasFailed = damageCount > 0
         noteFault()
     }
 
-    /// After `count` more changes the power fails; `then` must end the host's processes at once.
+    /// Schedules a power loss after `count` more operations. `then` must end the host's processes immediately.
     public func losePower(afterOperations count: Int, then: @escaping () -> Void) {
         operationsLeft = count
         whenPowerFails = then
     }
 
-    /// The power is gone: what is not durable is lost, wholly or partly.
+    /// Simulates a power loss. Data that is not durable is lost wholly or partly.
     public func losePower() {
         operationsLeft = nil
         whenPowerFails = nil
@@ -130,15 +131,15 @@ public final class SimulatedDisk: @unchecked Sendable {
         locks = [:]
     }
 
-    /// The process for which a power failure was on its way is gone: the failure does not come, and nothing of
-    /// the state that it would have left is shown at a later one.
+    /// Cancels a scheduled power loss because its target process has ended. This also discards any captured surviving
+    /// state, so that a later power loss does not restore it.
     public func forgetPowerFailure() {
         operationsLeft = nil
         whenPowerFails = nil
         survivors = nil
     }
 
-    /// Counts a change.
+    /// Counts one disk operation and triggers the scheduled power loss if it is due.
     func noteOperation() {
         guard let left = operationsLeft else { return }
         guard left == 0 else {
@@ -151,9 +152,9 @@ public final class SimulatedDisk: @unchecked Sendable {
         whenPowerFails = nil
     }
 
-    /// The disk is exchanged for an empty one, while nothing runs on its host.
+    /// Replaces the disk with an empty one. No process may be running on the host.
     ///
-    /// - Returns: what was taken out, for those who want to look at it.
+    /// - Returns: The removed disk, for inspection.
     @discardableResult
     public func wipe() -> SimulatedDisk {
         forgetPowerFailure()
@@ -169,7 +170,7 @@ public final class SimulatedDisk: @unchecked Sendable {
     private func survive() -> DiskDirectory {
         let mode = random.below(3)
         let prefix = nameChanges.isEmpty ? 0 : random.below(nameChanges.count + 1)
-        // Journals keep the order of names within a directory: what follows a lost change there is lost too.
+        // A journal orders the changes within a directory, so losing one change also loses the later ones there.
         var ended: [DiskDirectory] = []
         for (index, change) in nameChanges.enumerated() {
             let isKept =
@@ -204,16 +205,16 @@ public final class SimulatedDisk: @unchecked Sendable {
 
     // MARK: Syncs
 
-    /// How long a sync that begins now takes.
+    /// Returns a random latency for an fsync that starts now.
     func drawSyncLength() -> Duration {
         let length = time.microseconds(syncLength)
         let whole = (time.draw(0...39) == 0 ? length * 30 : length) + extraSyncLength
-        // One that comes after others in the same work has waited with them.
+        // Earlier fsyncs of the same work item have already waited for part of the stall.
         let present = time.now + time.lag
         return stalledUntil > present ? (stalledUntil - present) + whole : whole
     }
 
-    // MARK: Names
+    // MARK: Directory entries
 
     func makeNumber() -> UInt64 {
         nextNumber += 1
@@ -234,7 +235,7 @@ public final class SimulatedDisk: @unchecked Sendable {
         return directory
     }
 
-    /// The directory in which `path` stands, and its name there.
+    /// Returns the parent directory of `path` and its last component.
     func place(of path: String) -> NameChange.Name? {
         guard let slash = path.utf8.lastIndex(of: UInt8(ascii: "/")) else { return nil }
         guard let parent = directory(at: String(path[..<slash])) else { return nil }
@@ -242,7 +243,7 @@ public final class SimulatedDisk: @unchecked Sendable {
             directory: parent, name: String(path[path.utf8.index(after: slash)...]))
     }
 
-    /// Changes names as programs see them; durable after the directory was synced.
+    /// Applies a change to the visible directory entries. It becomes durable when the directory is fsynced.
     func change(_ change: NameChange) {
         if case .directory = change.entry { directories = [:] }
         if let removed = change.removed { removed.directory.set(removed.name, nil) }

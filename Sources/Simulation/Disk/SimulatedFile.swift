@@ -2,9 +2,9 @@ internal import Bytes
 internal import Model
 internal import Ports
 
-/// An open file of a simulated disk. It outlives its name, as on Linux.
+/// An open file on a simulated disk. As on Linux, it remains usable after it is unlinked.
 final class SimulatedFile: File, @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
     let path: String
     let file: DiskFile
     private let system: SimulatedFileSystem
@@ -70,7 +70,7 @@ final class SimulatedFile: File, @unchecked Sendable {
         try finishSync(file.mark)
     }
 
-    /// The end of a sync that began at `mark`.
+    /// Completes an fsync that started at `mark`.
     func finishSync(_ mark: DiskFile.Mark) throws(FileError) {
         try system.failIfDiskFails("fdatasync", path)
         disk.noteOperation()

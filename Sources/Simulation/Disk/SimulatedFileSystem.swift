@@ -2,9 +2,9 @@ internal import Bytes
 public import Model
 public import Ports
 
-/// A host's disk as one process sees it. A process that has ended changes nothing any more.
+/// One process's view of its host's disk. After the process has ended, it can no longer modify the disk.
 public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
     static let freeBytes: Int64 = 1 << 40
 
     let disk: SimulatedDisk
@@ -166,7 +166,7 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
     }
 
     private final class Lock: DirectoryLock, @unchecked Sendable {
-        // SAFETY: a simulated world lives on one thread.
+        // SAFETY: The whole simulation runs on a single thread.
         private let directory: String
         private let system: SimulatedFileSystem
 
@@ -180,7 +180,7 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
 }
 
 extension Set<String> {
-    /// Whether `path` is one of these directories, or lies in one.
+    /// Returns whether `path` is one of these directories or is inside one of them.
     fileprivate func contain(_ path: String) -> Bool {
         !isEmpty && contains { path == $0 || path.hasPrefix($0 + "/") }
     }

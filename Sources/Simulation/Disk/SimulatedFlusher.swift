@@ -1,15 +1,16 @@
 internal import Model
 internal import Ports
 
-/// Group commit of one directory in virtual time: the turns of a `FlushQueue`, each as long as the disk draws.
+/// A flusher thread that performs group commit for one directory in virtual time. It runs the rounds of a `FlushQueue`,
+/// each with an fsync latency drawn by the disk.
 final class SimulatedFlusher: Flusher, @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
     private let system: SimulatedFileSystem
     private let disk: SimulatedDisk
     private let process: SimulatedProcess
     private let time: VirtualTime
-    /// Its number among those of the process, from 1.
+    /// The flusher's thread number within its process, starting at 1.
     private let thread: Int
     private var queue = FlushQueue()
     private var isArmed = false
@@ -60,12 +61,12 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
         time.schedule(after: disk.drawSyncLength()) { self.finish(turn, marked) }
     }
 
-    /// How far the files of a request were written when its sync began.
+    /// The files of one request, each with its state at the start of the fsync.
     private typealias Marked = [(file: SimulatedFile, mark: DiskFile.Mark)]
 
     private func finish(_ turn: FlushQueue.Turn, _ marked: [Marked]) {
         guard process.mayRun(orLater: { [self] in finish(turn, marked) }) else { return }
-        // A stall that came while the sync ran holds it too.
+        // A stall that began during the fsync delays its completion too.
         let stalledUntil = max(disk.stalledUntil, disk.hangsUntil(thread: thread))
         guard stalledUntil <= time.now else {
             time.schedule(at: stalledUntil) { self.finish(turn, marked) }
@@ -77,7 +78,7 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
             }
         }
         if turn.requests.allSatisfy(\.paths.isEmpty) { return tell(turn, ofFiles) }
-        // Paths after files, as on Linux. Their syncs vouch for what is there when they begin.
+        // Paths are synced after files, as on Linux. Each path's fsync covers what exists when it starts.
         let failures = zip(turn.requests, ofFiles).map { request, failure in
             failure ?? Self.firstFailure(of: request.paths, system.sync)
         }

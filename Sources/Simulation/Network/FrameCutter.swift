@@ -1,9 +1,9 @@
 internal import Bytes
 internal import Ports
 
-/// Cuts a stream of bytes into frames.
+/// A decoder that splits a byte stream into frames.
 struct FrameCutter {
-    /// A length that no frame may have.
+    /// The error for a length prefix that is negative or exceeds the limit.
     struct InvalidLength: Error {
         let length: Int64
     }
@@ -13,7 +13,7 @@ struct FrameCutter {
 
     init(_ framing: Framing) { self.framing = framing }
 
-    /// The frames that `bytes` completes, without their lengths.
+    /// Returns the frames that `bytes` completes, without their length prefixes.
     mutating func take(_ bytes: SharedBytes) throws(InvalidLength) -> [SharedBytes] {
         guard case .lengthPrefixed(let limit) = framing else { return [bytes] }
         var stream = bytes

@@ -2,7 +2,7 @@ internal import Model
 internal import Ports
 
 extension SimulatedConnection {
-    /// The kernels ask each other whether the connection is still there (`SocketOptions.silenceLimit`).
+    /// Starts TCP keepalive probes if `SocketOptions.silenceLimit` is set.
     func startAsking() {
         guard let limit = options.silenceLimit else { return }
         askAgain(limit, heardAt: time.now)
@@ -17,7 +17,7 @@ extension SimulatedConnection {
                 }
                 return askAgain(limit, heardAt: heardAt)
             }
-            // A farewell that is on its way comes.
+            // Reset the connection only if the peer has no FIN or RST still in flight.
             guard let remote, !remote.isDone else {
                 return failLater(.reset, "Connection reset by peer")
             }

@@ -2,18 +2,18 @@ internal import Bytes
 internal import Model
 internal import Ports
 
-/// One end of a connection.
+/// One endpoint of a simulated TCP connection.
 ///
-/// Legal transitions: connecting → open → finishing → closed, and from each to closed, as of a socket. What
-/// is sent in a turn leaves at its end; at most `windowBytes` are on their way or unread by the peer, the rest
-/// waits here. Packets of a direction arrive in order: they stand in `inTransit`, and an arrival takes the
-/// first of them.
+/// Legal transitions, as for a socket: connecting → open → finishing → closed, and from any state to closed. Data sent
+/// during a turn is flushed at the end of that turn. At most `windowBytes` are in flight or unread by the peer, and the
+/// rest is queued here. Packets in one direction arrive in order, because each arrival event takes the first packet of
+/// `inTransit`.
 final class SimulatedConnection: Connection, @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
-    /// What the kernels of both ends hold for one direction.
+    /// The combined size of the kernel's send and receive buffers for one direction.
     static let windowBytes = 1 << 20
-    /// Bytes of one packet.
+    /// The maximum size of a packet in bytes.
     static let packetBytes = 256 << 10
 
     enum Phase { case connecting, open, finishing, closed }
@@ -32,7 +32,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     let peer: String
     private let home: SimulatedLoop
     private(set) var number: UInt64 = 0
-    /// The port that was connected to.
+    /// The server port of the connection.
     private(set) var port: UInt16 = 0
     private(set) var isAccepted = false
     var handler: (any ConnectionHandler)?
@@ -50,7 +50,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     /// The period in which the peer receives a steady stream of bytes over a link with limited bandwidth.
     var throttledTransfer = Instant.zero..<Instant.zero
     private var isFarewellLost = false
-    /// Arrivals that a cut link has held up.
+    /// The number of packet arrivals blocked by a cut link.
     private var heldUp = 0
 
     // Incoming.
@@ -59,7 +59,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     private var isReading = true
     private var isReadPlanned = false
     private var cutter: FrameCutter
-    /// At the end that was accepted: the API of the last request that has come.
+    /// The API key of the most recent request. Set only on the server side.
     private(set) var lastRequestKey: Int16?
     private var lastActivity = Instant.zero
 
@@ -83,21 +83,21 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
     var time: VirtualTime { network.time }
     var loop: any Loop { home }
     var isClosed: Bool { phase == .closed }
-    /// Closed, with nothing left to be told to the peer.
+    /// True if the endpoint is closed and has no packets in flight to the peer.
     var isDone: Bool { isClosed && inTransit.isEmpty }
 
     func isBetween(_ a: String, _ b: String) -> Bool {
         (process.host == a && remoteHost == b) || (process.host == b && remoteHost == a)
     }
 
-    /// Something that is sent now comes there, and an answer back.
+    /// True if the remote host is up and the link works in both directions.
     var isPeerReached: Bool {
         network.isRunning(remoteHost)
             && !network.isCut(from: process.host, to: remoteHost)
             && !network.isCut(from: remoteHost, to: process.host)
     }
 
-    // MARK: Beginning
+    // MARK: Connecting
 
     func beginConnecting(to address: SimulatedNetwork.Address, until deadline: Instant) {
         port = address.port
@@ -135,8 +135,8 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         }
     }
 
-    /// The other end of an attempt that arrived a second time: nobody at the client knows of it, so its kernel
-    /// refuses what comes.
+    /// Opens the server side of a duplicated connection attempt. The client has no matching socket, so its kernel
+    /// resets the connection.
     func acceptedGhost() {
         phase = .open
         time.schedule(after: network.packetDelay() + network.packetDelay()) { [self] in
@@ -145,7 +145,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         }
     }
 
-    /// The other end of a connection that a listener takes.
+    /// Opens the server side of a connection that a listener accepted.
     func accepted(from client: SimulatedConnection) {
         remote = client
         port = client.port
@@ -153,7 +153,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         phase = .open
     }
 
-    /// The process has looked at an accepted connection; nil: it does not want it.
+    /// Starts serving an accepted connection with the process's handler. A nil handler rejects the connection.
     func begin(_ handler: (any ConnectionHandler)?) {
         guard !isClosed else {
             handler.map { tellClosed($0, .failed(error(.reset, "Connection reset by peer"))) }
@@ -174,7 +174,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         for piece in pieces {
             switch piece {
             case .bytes(let bytes):
-                // A copy: the sender may reuse what it has sent, and the receiver stamps what it gets.
+                // Copy, because the sender may reuse its buffer and the receiver modifies batches in place.
                 queue.append(bytes.detached())
                 if !isAccepted { network.whenRequestLeaves?(bytes, self) }
             case .file(let file, let offset, let count, let check):
@@ -184,7 +184,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
                         return finish(
                             .failed(error(.failed, "\(file.path) ended before the piece")))
                     }
-                    // Nobody knows here what a kernel has in memory: everything is looked at.
+                    // The simulator does not model the page cache, so it verifies every file region.
                     if let check, check.wholeBytes(bytes) == nil {
                         return finish(.failed(error(.failed, "\(file.path) is damaged")))
                     }
@@ -255,10 +255,10 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         time.schedule(at: lastArrival) { self.arrive() }
     }
 
-    /// What is sent from now on arrives at `instant` at the earliest.
+    /// Delays packets sent from now on so that none arrives before `instant`.
     func delay(until instant: Instant) { lastArrival = max(lastArrival, instant) }
 
-    /// The first packet on its way reaches the other end, if it can.
+    /// Delivers the oldest in-flight packet to the peer, unless the link is cut or a host has no power.
     private func arrive() {
         guard !inTransit.isEmpty else { return }
         guard !network.isDark(process.host) else { return }
@@ -274,7 +274,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         remote.take(packet)
     }
 
-    /// There is no such connection at the other end: its kernel says so.
+    /// Simulates the RST that the remote kernel sends for a connection that it does not know.
     private func bounce() {
         guard !isClosed, !network.isCut(from: remoteHost, to: process.host) else { return }
         time.schedule(after: network.packetDelay()) {
@@ -289,7 +289,8 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         }
     }
 
-    /// A link between the two hosts works again.
+    /// Called when a link between the two hosts is restored. Delivers the blocked packets, or resets the connection
+    /// with a probability of one in three.
     func linkHealed() {
         guard heldUp > 0 else { return }
         let count = heldUp
@@ -306,7 +307,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         }
     }
 
-    /// This end is gone and the other was not told.
+    /// Closes this endpoint without notifying the peer, which leaves a half-open connection.
     func vanish() {
         guard phase == .open || phase == .finishing, process.isAlive else { return }
         inTransit = []
@@ -314,7 +315,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         finishLater(.failed(error(.reset, "Connection reset by peer")))
     }
 
-    /// The other host was started anew and does not know this connection.
+    /// Resets the connection after a short delay, because the remote host restarted and no longer knows it.
     func peerForgot() {
         guard phase == .open || phase == .finishing, remote?.process.isAlive != true else { return }
         time.schedule(after: network.packetDelay() + .milliseconds(time.draw(0...200))) {
@@ -413,7 +414,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         planFlush()
     }
 
-    // MARK: Idleness
+    // MARK: Idle timeout
 
     private func startIdleTimer() {
         lastActivity = time.now
@@ -429,7 +430,7 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         }
     }
 
-    // MARK: The end
+    // MARK: Closing
 
     func close(discarding: Bool) {
         switch phase {
@@ -454,7 +455,8 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         home.deliver { self.finish(reason) }
     }
 
-    /// Lets go of everything; the peer and, later in this turn, the handler learn of it. On the loop.
+    /// Closes the endpoint and releases its buffers. Notifies the peer, and the handler at the end of this turn. Must
+    /// run on the loop.
     private func finish(_ reason: CloseReason) {
         guard !isClosed else { return }
         let wasOpen = phase == .open || phase == .finishing
@@ -474,10 +476,10 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         home.atEndOfTurn { handler.closed(self, reason) }
     }
 
-    /// Nothing is left to be told to the peer, which may still tell something to this end.
+    /// Drops the reference to the peer once nothing is left to send. The peer may still send to this endpoint.
     func forgotten() { remote = nil }
 
-    /// The kernel closes what a process leaves behind; a host without power says nothing.
+    /// Closes the endpoint after its process ended. The kernel notifies the peer unless the host has lost power.
     func processEnded() {
         guard !isClosed else { return }
         let wasOpen = phase == .open || phase == .finishing

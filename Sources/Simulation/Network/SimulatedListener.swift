@@ -2,7 +2,7 @@ internal import Ports
 
 /// A listening port of a process.
 final class SimulatedListener: Listener, @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
     typealias Accept = @Sendable (any Connection) -> (any ConnectionHandler)?
 
     private let address: SimulatedNetwork.Address
@@ -29,14 +29,14 @@ final class SimulatedListener: Listener, @unchecked Sendable {
 
     func close() { network.remove(self, at: address) }
 
-    /// The kernel takes a connection; the process learns of it on one of its loops.
+    /// Accepts a connection in the kernel. The process is notified on one of its loops.
     func take(from client: SimulatedConnection, peer: String) -> SimulatedConnection {
         let connection = make(from: client, peer: peer)
         connection.accepted(from: client)
         return connection
     }
 
-    /// The same attempt has arrived again.
+    /// Accepts a duplicate of the client's connection attempt.
     func takeGhost(of client: SimulatedConnection) {
         make(from: client, peer: "\(client.process.host):\(network.takePort())").acceptedGhost()
     }

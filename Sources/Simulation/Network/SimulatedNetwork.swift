@@ -3,13 +3,13 @@ internal import Model
 internal import Ports
 internal import Wire
 
-/// The hosts of a world, who listens where, and which links are cut.
+/// The simulated network: its hosts, listeners, connections and link faults.
 ///
-/// A link is one direction between two hosts. While it is cut nothing passes: what was sent waits, as in a
-/// kernel that sends again and again. When the link is healed, a connection goes on or breaks, as the seed
-/// wills; one that waits for longer than `giveUp` breaks at its sender.
+/// A link is one direction between two hosts. A cut link delivers nothing, and sent packets wait as if the kernel were
+/// retransmitting them. When the link is healed, each blocked connection randomly resumes or is reset. A connection
+/// that is blocked for longer than `giveUp` times out at the sender.
 public final class SimulatedNetwork: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
     /// A direction between two hosts.
     struct Link: Hashable {
@@ -17,11 +17,11 @@ public final class SimulatedNetwork: @unchecked Sendable {
         let to: String
     }
 
-    /// What a link does to what passes it.
+    /// The latency and packet loss of a link.
     public struct Quality: Sendable {
-        /// Added to the way of each packet.
+        /// The latency added to each packet.
         public var extraDelay = Duration.zero
-        /// One packet in so many is lost and sent again by the kernel; 0: none.
+        /// One packet in this many is lost and retransmitted by the kernel. Zero disables packet loss.
         public var lossOneIn = 0
         /// Added to each connection attempt, for a slow name server and the TLS handshake.
         public var connectDelay = Duration.zero
@@ -45,14 +45,14 @@ public final class SimulatedNetwork: @unchecked Sendable {
         var description: String { "\(host):\(port)" }
     }
 
-    /// How long a kernel sends again what nobody acknowledges.
+    /// How long the kernel retransmits unacknowledged data before the connection times out.
     static let giveUp = Duration.seconds(15)
-    /// When a kernel first sends again what was lost.
+    /// The initial retransmission timeout.
     static let retransmission = Duration.milliseconds(200)
 
     let time: VirtualTime
     private var hosts: Set<String> = []
-    /// Those without power that had it: hardly ever one, so that it is quickly said that a host is not.
+    /// Hosts that have lost power. The set is almost always empty, which makes the common check fast.
     private var dark: Set<String> = []
     private var listeners: [Address: SimulatedListener] = [:]
     private var cuts: Set<Link> = []
@@ -60,16 +60,16 @@ public final class SimulatedNetwork: @unchecked Sendable {
     private var connections: [SimulatedConnection] = []
     private var nextConnection: UInt64 = 0
     private var nextPort: UInt16 = 30_000
-    /// Shortest and longest way of a packet, in microseconds; one in fifty takes ten times as long.
+    /// The range of packet latencies in microseconds. One packet in fifty takes ten times as long.
     public var delay = 30...400
-    /// One attempt to connect in so many reaches the listener twice; 0: none.
+    /// One connection attempt in this many reaches the listener twice. Zero disables duplication.
     public var doubledConnectionOneIn = 0
 
     public init(time: VirtualTime) { self.time = time }
 
-    /// Hears every frame that arrives.
+    /// An observer of every frame that arrives.
     var tap: (any NetworkTap)?
-    /// Called with what is given to a connection by the end that has opened it, before it is on its way.
+    /// Called with the bytes that the client side of a connection sends, before they are transmitted.
     var whenRequestLeaves: ((SharedBytes, SimulatedConnection) -> Void)?
 
     // MARK: Links
@@ -79,7 +79,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
         return time.draw(0...49) == 0 ? length * 10 : length
     }
 
-    /// The way of a packet over a link.
+    /// Returns a random packet latency for a link, including its extra delay and any retransmissions.
     func packetDelay(from: String, to: String) -> Duration {
         var length = packetDelay()
         guard !qualities.isEmpty, let quality = qualities[Link(from: from, to: to)] else {
@@ -99,13 +99,13 @@ public final class SimulatedNetwork: @unchecked Sendable {
         qualities.isEmpty ? nil : qualities[Link(from: from, to: to)]
     }
 
-    /// A link becomes slow or lossy, until all links are healed.
+    /// Makes a link slow or lossy until `healAll` is called.
     public func degrade(from: String, to: String, _ quality: Quality) {
         qualities[Link(from: from, to: to)] = quality
     }
 
-    /// One end of each connection between two hosts is gone and does not say so, as when a box between them
-    /// has forgotten it: `host` has closed it, the other finds out when it uses it.
+    /// Closes the `host` endpoint of every connection to `other` without notifying the peer, as when a firewall drops
+    /// its connection state. The peer notices when it next uses the connection.
     public func breakSilently(at host: String, to other: String) {
         for connection in connections
         where connection.process.host == host && connection.remoteHost == other {
@@ -113,17 +113,18 @@ public final class SimulatedNetwork: @unchecked Sendable {
         }
     }
 
-    /// One of the connections from `host` to `other` loses what it is given and sends it again for so long, while the
-    /// others go on: what is told over them overtakes it.
+    /// Delays one random connection from `host` to `other` by `length`, as if it were retransmitting. The other
+    /// connections are unaffected, so their messages overtake the delayed ones.
     public func delayOne(from host: String, to other: String, by length: Duration) {
         let candidates = connections(from: host, to: other)
         guard !candidates.isEmpty else { return }
         candidates[time.draw(0...candidates.count - 1)].delay(until: time.now + length)
     }
 
-    /// The same for all that `other` has opened to that port of `host`. One that is made later is not late.
+    /// Delays the responses on all connections that `other` has opened to `port` on `host`. Connections opened later
+    /// are unaffected.
     ///
-    /// - Parameter key: only those are meant over which a request of this API has come last.
+    /// - Parameter key: If set, only connections whose most recent request has this API key are delayed.
     func delayAll(
         from host: String, to other: String, port: UInt16, answering key: ApiKey? = nil,
         by length: Duration
@@ -144,10 +145,10 @@ public final class SimulatedNetwork: @unchecked Sendable {
         !cuts.isEmpty && cuts.contains(Link(from: from, to: to))
     }
 
-    /// Nothing passes from `from` to `to` any more.
+    /// Blocks all packets from `from` to `to`.
     public func cut(from: String, to: String) { cuts.insert(Link(from: from, to: to)) }
 
-    /// All links work again.
+    /// Restores all cut and degraded links.
     public func healAll() {
         cuts = []
         qualities = [:]
@@ -155,7 +156,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
         for connection in connections { connection.linkHealed() }
     }
 
-    /// The links between two hosts work again.
+    /// Restores the cut links between two hosts in both directions.
     public func heal(_ a: String, _ b: String) {
         cuts.remove(Link(from: a, to: b))
         cuts.remove(Link(from: b, to: a))
@@ -168,7 +169,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
         connections.removeAll { $0.isDone }
     }
 
-    /// The world is over.
+    /// Releases all connections, listeners and hooks at the end of the simulation.
     func end() {
         for connection in connections { connection.forgotten() }
         connections = []
@@ -180,11 +181,12 @@ public final class SimulatedNetwork: @unchecked Sendable {
     // MARK: Hosts
 
     func isRunning(_ host: String) -> Bool { hosts.contains(host) }
-    /// Whether a host that once ran has no power.
+    /// Returns whether the host has lost power and has not been started again.
     func isDark(_ host: String) -> Bool { !dark.isEmpty && dark.contains(host) }
     func isKnown(_ host: String) -> Bool { host.hasPrefix("10.") }
 
-    /// The host has power. Its peers' old connections break when they are used next; here: soon.
+    /// Powers the host on. Its peers' stale connections are reset shortly afterwards, whereas real TCP would reset them
+    /// on their next use.
     public func hostStarted(_ host: String) {
         hosts.insert(host)
         dark.remove(host)
@@ -193,7 +195,7 @@ public final class SimulatedNetwork: @unchecked Sendable {
         }
     }
 
-    /// The host lost power: nothing leaves it, no farewell either.
+    /// Powers the host off. It sends no more packets, not even a FIN or RST.
     public func hostStopped(_ host: String) {
         hosts.remove(host)
         dark.insert(host)
@@ -232,12 +234,12 @@ public final class SimulatedNetwork: @unchecked Sendable {
     }
 }
 
-/// One who hears what arrives, after it has arrived and before anybody acts on it.
+/// An observer that sees each frame after it arrives and before the receiver handles it.
 protocol NetworkTap: AnyObject {
-    /// A frame from a client for `host`, over the connection the client knows by that number.
+    /// Called when a request arrives at `host`. `connection` is the number of the client's endpoint.
     func requestArrived(_ frame: SharedBytes, at host: String, port: UInt16, connection: UInt64)
-    /// A frame for a client, from `host`.
+    /// Called when a response from `host` arrives at a client.
     func answerArrived(_ frame: SharedBytes, from host: String, port: UInt16, connection: UInt64)
-    /// One of its ends is gone, and can say so.
+    /// Called when an endpoint of the connection closes on a host that still has power.
     func connectionEnded(_ connection: UInt64)
 }

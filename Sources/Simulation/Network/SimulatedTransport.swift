@@ -1,9 +1,9 @@
 public import Model
 public import Ports
 
-/// The network as one process sees it.
+/// One process's view of the simulated network.
 public final class SimulatedTransport: Transport, @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
     private let network: SimulatedNetwork
     private let process: SimulatedProcess
 
@@ -48,7 +48,8 @@ public final class SimulatedTransport: Transport, @unchecked Sendable {
         return connection
     }
 
-    /// Streams are as they are: nobody listens here, and what TLS does to time and order the network does already.
+    /// Returns a context that leaves streams unencrypted. The simulation has no eavesdroppers, and its random network
+    /// delays already cover the timing and ordering effects of TLS.
     public func makeTLSContext(_ settings: TLSSettings) throws(TLSError) -> any TLSContext {
         SimulatedTLSContext()
     }

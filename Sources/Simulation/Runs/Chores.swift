@@ -1,23 +1,23 @@
 internal import Model
 
-/// What an operator does to a cluster while faults strike it: topics come and go and grow, settings change,
-/// leaderships are brought home.
+/// The admin workload that runs during fault injection. It creates, deletes and expands topics, changes configurations
+/// and triggers preferred leader elections.
 final class Chores {
     private let cluster: SimulatedCluster
     private let admin: SimulatedAdmin
-    /// A topic whose settings may change without a promise being touched.
+    /// A topic without durability guarantees, whose configuration may change freely.
     private let tunable: Identifier
-    /// Topics with promises: they may ask for more replicas in sync, not for fewer than the bounds allow.
+    /// Topics with durability guarantees. Their `min.insync.replicas` may change but never drops below 2.
     private let guarded: [Workload]
-    /// A topic of which records are deleted; nil in most worlds.
+    /// The topic that receives DeleteRecords requests. Nil in most runs.
     private let trimmed: Workload?
-    /// Partitions that move between brokers; empty in most worlds.
+    /// Partitions that are reassigned between brokers. Empty in most runs.
     private let moving: [TopicPartition]
-    /// Partitions whose replicas move between the directories of their brokers; empty in most worlds.
+    /// Partitions whose replicas move between log directories. Empty in most runs.
     private let movingWithin: [TopicPartition]
-    /// False in most worlds, and once it was done.
+    /// Enables the `lowerWhileLeaderSleeps` scenario. False in most runs, and cleared once the scenario has started.
     var changesMinimumsUnheard = false
-    /// A play is under way until then, which anything else would spoil.
+    /// The end time of the current scripted scenario, which other operations would disturb.
     private var playEnd = Instant.zero
     private let passing: PassingTopics
     private var producerIDs: Set<Int64> = []
@@ -38,13 +38,13 @@ final class Chores {
         passing = PassingTopics(on: cluster)
     }
 
-    /// Everything is done.
+    /// True if no admin operation is pending.
     var isIdle: Bool { admin.isIdle }
 
-    /// Other faults wait meanwhile.
+    /// True while a scripted scenario runs. Other faults are suspended during that time.
     var isPlaying: Bool { cluster.time.now < playEnd }
 
-    /// Does one thing, if the one before is done.
+    /// Starts one random admin operation, unless the previous one is still pending.
     func doOne() {
         passing.visit()
         guard isIdle, !isPlaying else { return }
@@ -73,13 +73,13 @@ final class Chores {
 
     private func drawGuarded() -> Workload { guarded[cluster.draw(0...guarded.count - 1)] }
 
-    /// A replica falls behind as `min.insync.replicas` rises, of which the leader hears late: it first hears that the
-    /// ISR is smaller (decision 0027).
+    /// Makes a replica lag while `min.insync.replicas` is raised. The leader's metadata is delayed, so it learns of the
+    /// ISR shrink before the new minimum (decision 0027).
     private func raiseWhileOneLags() {
         let workload = drawGuarded()
         let topic = workload.topic
         let brokers = cluster.nodes.filter(\.role.isBroker)
-        // A leader that is the controller too hears of everything at once.
+        // Skip a leader that is also the active controller, because its metadata cannot be delayed.
         let inSync = workload.partitions.lazy.map { [cluster] in cluster.checker.inSync($0) }
             .first { [cluster] in $0.count > 2 && $0.last != cluster.controller?.id }
         guard let inSync, let leader = brokers.first(where: { $0.id == inSync.last }),
@@ -96,8 +96,9 @@ final class Chores {
         }
     }
 
-    /// A leader has records that wait for the third of three replicas. It is stopped, and so is the second; the third
-    /// leads next, and `min.insync.replicas` falls. The leader hears of both at once (decision 0027).
+    /// Pauses a leader whose records wait for the third of three replicas, and pauses the second replica too. The third
+    /// replica becomes leader and `min.insync.replicas` is lowered. The old leader then learns of both changes together
+    /// (decision 0027).
     private func lowerWhileLeaderSleeps() {
         let workload = drawGuarded()
         let inSync = cluster.checker.inSync(workload.partitions[0]).map {
@@ -127,7 +128,7 @@ final class Chores {
         }
     }
 
-    /// Up to a place near the end of what is committed: something is left to be read.
+    /// Deletes records up to shortly before the committed end offset, so that some remain to be read.
     private func deleteRecords(of workload: Workload) {
         let place = workload.partitions[cluster.draw(0...workload.partitions.count - 1)]
         guard let leader = cluster.checker.leadership(of: place)?.node else { return }
@@ -137,7 +138,8 @@ final class Chores {
         admin.deleteRecords(of: place, upTo: offset, on: leader)
     }
 
-    /// A producer comes; the brokers have blocks of ids from the controllers there were.
+    /// Requests a producer id from a random broker and checks that it is unique. The brokers' id blocks may come from
+    /// different controllers.
     private func takeProducerID() {
         let brokers = cluster.nodes.filter(\.role.isBroker)
         let broker = brokers[cluster.draw(0...brokers.count - 1)].id
@@ -148,7 +150,7 @@ final class Chores {
         }
     }
 
-    /// Three brokers, whichever, are to have a partition.
+    /// Reassigns a random partition to three random brokers.
     private func reassign() {
         let place = moving[cluster.draw(0...moving.count - 1)]
         var brokers = cluster.nodes.filter(\.role.isBroker).map(\.id)
@@ -157,7 +159,7 @@ final class Chores {
         admin.assign([first] + brokers, to: place)
     }
 
-    /// A replica is to lie in one of its broker's directories, whichever.
+    /// Moves a random replica to a random log directory of its broker.
     private func moveWithin() {
         let place = movingWithin[cluster.draw(0...movingWithin.count - 1)]
         let brokers = cluster.nodes.filter(\.role.isBroker)
@@ -178,8 +180,8 @@ final class Chores {
         if let topic = passing.remove() { admin.deleteTopic(topic.name) }
     }
 
-    /// A topic is deleted, and another of its name made at once. One broker hears of both together, for its news are
-    /// late or it is started in between.
+    /// Deletes a topic and immediately recreates it under the same name. One broker learns of both changes together,
+    /// because its metadata is delayed or it restarts in between.
     private func replace() {
         guard let topic = passing.replace() else { return create() }
         let brokers = cluster.nodes.filter(\.role.isBroker)

@@ -1,13 +1,13 @@
 internal import Model
 
-/// One seed: a cluster under load while faults strike it and operators change it, then peace, in which
-/// everything must come back.
+/// The general fault injection run for one seed. A cluster under load undergoes faults and admin operations, and must
+/// recover completely after all faults are healed.
 public final class FaultRun {
-    /// How large a run is.
+    /// The cluster size and duration of a run.
     public struct Size: Equatable, Sendable {
-        /// Combined nodes; nil: as the seed draws it.
+        /// The number of combined nodes, or nil to let the seed choose the topology.
         public var nodeCount: Int?
-        /// How long faults strike.
+        /// The duration of the fault injection phase.
         public var faultTime: Duration
 
         public init(nodeCount: Int? = nil, faultTime: Duration = .seconds(15)) {
@@ -16,35 +16,36 @@ public final class FaultRun {
         }
     }
 
-    /// How soon after the last fault all nodes must serve.
+    /// The time after the last fault within which all nodes must serve clients.
     static let recoveryMax = Duration.seconds(30)
-    /// After that nobody comes any more who could lead what has no leader.
+    /// How long to wait before concluding that no replica can take over a leaderless partition.
     static let decisionMax = Duration.seconds(3)
-    /// How long what is under way may take then.
+    /// The time allowed for in-flight requests to complete after recovery.
     static let settlingMax = Duration.seconds(90)
 
-    /// Records that a producer sends at once, at most. A third of the requests of single ones, for as many records.
+    /// The maximum number of records that a producer sends at once. Bursts need a third as many requests as single
+    /// records.
     static let burstMax = 5
 
-    /// Ten times what a busy run has on average.
+    /// The event budget per virtual second, ten times the average of a busy run.
     static let eventsPerSecondMax = 50_000
 
     public let cluster: SimulatedCluster
-    /// Topics with clients; the first promises most.
+    /// The topics with their clients. The first one has the strongest guarantees.
     public let workloads: [Workload]
-    /// Nil in most worlds.
+    /// The workload whose topic has `retention.bytes=0`. Nil in most runs.
     private let leaflets: Workload?
     private let size: Size
     private let traits: WorldTraits
     private let nemesis: Nemesis
     private let chores: Chores
-    /// Nil in most worlds.
+    /// The admin workload that changes the voter set. Nil in most runs.
     private let voterChores: VoterChores?
     private let probe: EpochProbe
     private let endProbe: EndProbe
     private let leaseProbe: LeaseProbe
 
-    /// - Parameter records: whether the timeline is kept.
+    /// - Parameter records: Whether to record the timeline.
     public init(seed: UInt64, _ size: Size = Size(), records: Bool = true) {
         var random = PRNG(seed: ~seed)
         self.size = size
@@ -55,7 +56,7 @@ public final class FaultRun {
         plan.readsNearby = traits.readsNearby
         if traits.hasTwoDirectories {
             plan.directoryCount = 2
-            // With controllers of their own the brokers can go one after the other, and somebody notices.
+            // With dedicated controllers, the quorum can still fence brokers as they fail one after another.
             if plan.members.count == 3 {
                 plan.members = ClusterPlan.separate(controllers: 3, brokers: 3).members
             }
@@ -68,7 +69,7 @@ public final class FaultRun {
         cluster.timeline.isRecording = records
         cluster.time.eventsMax =
             Self.eventsPerSecondMax * Int(size.faultTime.components.seconds + 60)
-        // Small segments, so that logs roll, are cut over their edges and are recovered in parts.
+        // Use small segments, so that logs roll, truncations cross segment boundaries and recovery is partial.
         var workloads = [
             Workload(
                 on: cluster, topic: "orders", partitionCount: 3,
@@ -96,14 +97,14 @@ public final class FaultRun {
             moving: traits.reassigns ? workloads.flatMap(\.partitions) : [],
             movingWithin: traits.hasTwoDirectories ? workloads.flatMap(\.partitions) : [])
         chores.changesMinimumsUnheard = traits.troublesISRs
-        // Half of the damage is met by one who reads it before the scrubbers do.
+        // In half of the cases, a consumer reads the corrupt batch before the scrubber finds it.
         nemesis.whenBitFlips = { [cluster, workloads] place in
             guard cluster.draw(0...1) == 0 else { return }
             workloads.first { $0.topic == place.topic }?.readAgain()
         }
         voterChores = changesVoters ? VoterChores(on: cluster) : nil
         if let voterChores {
-            // One is out, and another may be by a request that comes late.
+            // One voter may be removed, and a delayed request may remove a second one.
             cluster.checker.voters(plan.controllers.count - 2)
             nemesis.mayExchangeVoter = { voterChores.allVote }
             nemesis.whenLeaderIsCutOff = { voterChores.leaderCutOff($0) }
@@ -116,7 +117,7 @@ public final class FaultRun {
         cluster.checker.whenBroken = { [time = cluster.time] in time.halt() }
     }
 
-    /// A topic that is compacted all the time.
+    /// Returns a workload whose topic is compacted continuously.
     private static func ledger(on cluster: SimulatedCluster, _ traits: WorldTraits) -> Workload {
         Workload(
             on: cluster, topic: "ledger", partitionCount: 2,
@@ -127,7 +128,7 @@ public final class FaultRun {
             ], keyCount: 7)
     }
 
-    /// A topic that keeps little, and gives up what is older all the time.
+    /// Returns a workload whose topic has a small `retention.bytes`, so old segments are deleted continuously.
     private static func journal(on cluster: SimulatedCluster) -> Workload {
         let kept = 8_192
         cluster.checker.keeps(kept, of: "journal")
@@ -139,7 +140,7 @@ public final class FaultRun {
             ], losesOld: true)
     }
 
-    /// A topic that keeps nothing.
+    /// Returns a workload whose topic has `retention.bytes=0`.
     private static func leaflets(on cluster: SimulatedCluster) -> Workload {
         cluster.checker.keeps(0, of: "leaflets")
         return Workload(
@@ -147,7 +148,8 @@ public final class FaultRun {
             settings: [("retention.bytes", "0")], losesOld: true)
     }
 
-    /// Half of all seeds have three combined nodes, the others more, or controllers of their own.
+    /// Chooses a topology. Half of the seeds get three combined nodes, and the rest get more nodes or dedicated
+    /// controllers.
     private static func drawPlan(_ random: inout PRNG) -> ClusterPlan {
         var plan: ClusterPlan =
             switch random.below(8) {
@@ -157,11 +159,11 @@ public final class FaultRun {
             default: .separate(controllers: 3, brokers: 3)
             }
         plan.keepsVotersInLog = random.below(2) == 0
-        // Snapshots and segments of the metadata within seconds, not hours.
+        // Create metadata snapshots and roll metadata segments within seconds instead of hours.
         plan.settings = [
             "metadata.log.max.record.bytes.between.snapshots=\(4_096 << random.below(4))",
             "internal.metadata.log.segment.bytes=16384", "metadata.max.retention.bytes=65536",
-            // ISRs shrink, and logs are taken at their word, within the time of a run.
+            // Make ISRs shrink and recovery points advance within the duration of a run.
             "replica.lag.time.max.ms=1500", "log.flush.offset.checkpoint.interval.ms=1000",
         ]
         return plan
@@ -169,7 +171,7 @@ public final class FaultRun {
 
     deinit { cluster.end() }
 
-    /// One line.
+    /// A one-line summary of the run.
     public var summary: String {
         let first = cluster.checker.violations.first.map { "FAILED \($0.rule)" }
         let acknowledged = workloads.reduce(0) { $0 + $1.history.acknowledgedCount }
@@ -181,9 +183,9 @@ public final class FaultRun {
             + String(cluster.time.trace.hash, radix: 16)
     }
 
-    // MARK: The play
+    // MARK: Running
 
-    /// Plays it to the end, or to the first rule that is broken.
+    /// Runs the seed to completion or to the first violation.
     public func play() {
         if begin() {
             if traits.cutsOffLeader {
@@ -214,7 +216,7 @@ public final class FaultRun {
                 in: traits.readsNearby
                     ? ClusterPlan.rack(of: near[cluster.draw(0...near.count - 1)].id) : "")
         }
-        // More would cost time and find nothing sooner: see docs/testing.md.
+        // A higher load would take longer without finding bugs sooner. See docs/testing.md.
         workloads[0].start(2, every: .milliseconds(90), burstMax: Self.burstMax, kind: .exact)
         workloads[1].start(1, every: .milliseconds(135), burstMax: Self.burstMax, kind: .repeating)
         workloads[1].start(1, every: .milliseconds(135), burstMax: Self.burstMax, kind: .quick)
@@ -224,7 +226,7 @@ public final class FaultRun {
         for workload in workloads[3...] where workload !== leaflets {
             workload.start(1, every: .milliseconds(90), burstMax: Self.burstMax, kind: .exact)
             workload.start(1, every: .milliseconds(180), burstMax: Self.burstMax, kind: .repeating)
-            // These write on where too few are in sync for a commit.
+            // These `acks=1` producers keep appending while the ISR is too small to commit.
             if workload.history.losesOld {
                 workload.start(2, every: .milliseconds(90), burstMax: Self.burstMax, kind: .quick)
             }
@@ -245,7 +247,7 @@ public final class FaultRun {
         nemesis.end()
     }
 
-    /// With epochs that are not its own, and for the end of what it leads.
+    /// Probes the leader of a random partition with wrong leader epochs and requests its latest offset.
     private func askLeader() {
         let workload = workloads[cluster.draw(0...workloads.count - 1)]
         let number = Int32(cluster.draw(0...Int(workload.partitionCount) - 1))
@@ -259,7 +261,7 @@ public final class FaultRun {
     private func recover() {
         var lastStart = Instant.zero
         let serves = cluster.time.pass(atMost: Self.recoveryMax) {
-            // What a fault that was still on its way has ended. One that cannot start says why more than once.
+            // Restart nodes that a delayed fault has stopped. A node that cannot start logs its error on each attempt.
             if cluster.time.now >= lastStart + .milliseconds(500) {
                 lastStart = cluster.time.now
                 for node in cluster.nodes where !node.isRunning { node.start() }
@@ -283,7 +285,7 @@ public final class FaultRun {
         for workload in workloads { workload.check() }
     }
 
-    /// Goes on until everything that a disk forgot is there again; whether it comes to be.
+    /// Advances time until all corrupt replicas are repaired. Returns false if that does not happen in time.
     private func isRepaired() -> Bool {
         guard traits.forgets else { return true }
         let places = workloads.flatMap(\.partitions)
@@ -298,8 +300,8 @@ public final class FaultRun {
         return !cluster.time.isHalted
     }
 
-    /// The replica whose disk is another was the last in sync of partitions of which nobody else is eligible: the
-    /// controller waits for an operator's decision.
+    /// True if the node whose disk was replaced was the last ISR member of partitions with no other eligible replica.
+    /// The controller then waits for an operator to choose a leader.
     private var isUndecided: Bool {
         nemesis.replaced.map { cluster.checker.lacksLeader(since: $0) } ?? false
     }

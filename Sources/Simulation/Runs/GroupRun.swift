@@ -1,29 +1,31 @@
 internal import Client
 internal import Model
 
-/// One seed of a group: members come, leave and crash, brokers are killed and paused; then peace, in which the members
-/// share all partitions and everything is read, in bounded time.
+/// The consumer group run for one seed. Members join, leave and crash while brokers are killed and paused. After all
+/// faults are healed, all partitions must be assigned and fully consumed within a bounded time.
 public final class GroupRun {
-    /// What the members of a run are.
+    /// The rebalance protocol that the members use.
     public enum Kind: String, CaseIterable, Sendable {
-        /// All of them give everything up at each rebalance.
+        /// Every member revokes all its partitions on each rebalance.
         case eager
         case cooperative
-        /// Those that come back in place of one that crashed are taken for it.
+        /// Static membership. A new member takes over the instance id of one that crashed.
         case `static`
         /// The consumer protocol (KIP-848).
         case consumer
-        /// Each speaks one of the two protocols.
+        /// Each member randomly uses either the classic or the consumer protocol.
         case mixed
-        /// Threads of a Kafka Streams application, which share its tasks (KIP-1071).
+        /// Threads of a Kafka Streams application, which are assigned tasks (KIP-1071).
         case streams
 
-        /// What a seed may draw: those that there were first, whose histories stay as they are.
+        /// The kinds that a seed can select. `streams` was added later and is excluded, so existing seeds keep their
+        /// histories.
         static let drawn = allCases.filter { $0 != .streams }
     }
 
     static let faultTime = Duration.seconds(30)
-    /// How soon after the last fault the members share all partitions: a member that crashed is missed for its session.
+    /// The time after the last fault within which all partitions must be assigned. It allows for a crashed member's
+    /// session to expire.
     static let settlingMax = Duration.seconds(90)
     static let memberMax = 5
     static let sessionTimeout = Duration.seconds(15)
@@ -40,8 +42,8 @@ public final class GroupRun {
     private var outageStart: Instant?
 
     /// - Parameters:
-    ///   - kind: of the members; nil: the seed draws it.
-    ///   - records: whether the timeline is kept.
+    ///   - kind: The members' protocol, or nil to derive it from the seed.
+    ///   - records: Whether to record the timeline.
     public init(seed: UInt64, _ kind: Kind? = nil, records: Bool = true) {
         let kind = kind ?? Kind.drawn[Int(seed % UInt64(Kind.drawn.count))]
         self.kind = kind
@@ -52,7 +54,7 @@ public final class GroupRun {
             "group.consumer.heartbeat.interval.ms=500",
             "group.consumer.min.session.timeout.ms=10000",
             "group.consumer.session.timeout.ms=15000",
-            // Of half of the seeds every target is made away from the loop.
+            // In half of the seeds, every target assignment is computed off the event loop.
             "group.consumer.assignor.offload.min.size=\(seed / 5 % 2 == 0 ? 0 : 10_000)",
         ]
         if kind == .streams {
@@ -76,7 +78,7 @@ public final class GroupRun {
 
     deinit { cluster.end() }
 
-    /// One line.
+    /// A one-line summary of the run.
     public var summary: String {
         "\(cluster.verdict), \(kind) group, \(cluster.time.eventCount) events in "
             + "\(cluster.timeline.elapsed) s, \(faultCount) faults, \(memberCount) members, "
@@ -84,9 +86,9 @@ public final class GroupRun {
             + String(cluster.time.trace.hash, radix: 16)
     }
 
-    // MARK: The play
+    // MARK: Running
 
-    /// Plays it to the end, or to the first rule that is broken.
+    /// Runs the seed to completion or to the first violation.
     public func play() {
         cluster.play(workload, faultTime: Self.faultTime, pauses: 300...3_000) {
             workload.start(1, every: .milliseconds(50))
@@ -125,7 +127,7 @@ public final class GroupRun {
             on: cluster.makeClient(), number: memberCount, group, topic: workload.topic, book: book)
     }
 
-    /// The first name of an instance that no member has, nor one that is still leaving.
+    /// The first instance id that no current or leaving member uses.
     private var freeInstance: Identifier? {
         let taken = Set((members + leavers).compactMap(\.instanceID))
         return (0..<Self.memberMax).map { "i-\($0)" }.first { !taken.contains($0) }

@@ -1,12 +1,13 @@
 internal import Model
 
-/// Faults of the books that nodes keep beside their logs: how far these are checked, compacted and committed, their
-/// epochs, the quorum's votes.
+/// Faults in the small state files that nodes store next to their logs: the recovery point, cleaner, high watermark and
+/// leader epoch checkpoints, and `quorum-state`.
 extension Nemesis {
-    /// What is drawn here leaves all other draws alone.
+    /// The state of the checkpoint fault. It has its own random generator, so it does not affect the run's other
+    /// choices.
     struct BookTrouble {
         var random: PRNG
-        /// When it is over: it comes once.
+        /// The time at which the fault ends. The fault occurs at most once per run.
         var end: Instant?
 
         init(seed: UInt64) { random = PRNG(seed: seed ^ 0xb00c) }
@@ -22,11 +23,11 @@ extension Nemesis {
         case powerLoss
     }
 
-    /// For a while nodes cannot write their books, or get to it late, and all else is well: the logs grow, roll and
-    /// are compacted, which those of a node that has just been started are not. Mostly that ends with the processes,
-    /// and the next ones find what the books said before.
+    /// Randomly schedules a period in which checkpoint writes fail or hang while everything else works. The logs keep
+    /// growing, rolling and being compacted, which would not happen on a freshly restarted node. The period usually
+    /// ends with a crash, so the restarted processes find stale checkpoints.
     ///
-    /// - Returns: whether other faults wait meanwhile.
+    /// - Returns: True if other faults must be suspended for now.
     func strikeBooks() -> Bool {
         guard var trouble = bookTrouble, !cluster.time.isHalted else { return false }
         defer { bookTrouble = trouble }
@@ -64,7 +65,7 @@ extension Nemesis {
     }
 
     private func hang(_ node: SimulatedNode, for length: Duration, _ random: inout PRNG) {
-        // Of each directory the first is for syncs and books, and the second for what takes long.
+        // Each log directory has two threads: the first for fsyncs and checkpoints, the second for slow work.
         let thread = 1 + 2 * random.below(node.directories.count)
         spoil(node)
         node.disk.hang(thread: thread, for: length)

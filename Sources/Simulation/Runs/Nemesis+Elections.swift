@@ -1,9 +1,10 @@
 internal import Model
 
-/// Faults that come when somebody is elected, or is about to be.
+/// Faults that are timed to coincide with leader elections.
 extension Nemesis {
-    /// The quorum loses its leader over links so slow that several stand for one term, and voters crash as soon
-    /// as they have spoken: whoever forgets a vote gives it twice.
+    /// Starts an election storm. The quorum leader is killed while links are slow enough that several candidates
+    /// campaign in one term, and voters crash right after voting. A voter that fails to persist its vote then votes
+    /// twice.
     func beginStorm() {
         cluster.timeline.add("a storm of elections begins")
         stormUntil = cluster.time.now + .seconds(cluster.draw(1...5))
@@ -22,7 +23,7 @@ extension Nemesis {
         guard cluster.time.now < stormUntil, cluster.draw(0...1) == 0 else { return }
         let losesPower = cluster.draw(0...1) == 0
         let pause = cluster.time.microseconds(100...60_000)
-        // Not at once: the vote is heard in the middle of somebody's turn.
+        // Defer the crash, because this callback runs in the middle of another node's turn.
         cluster.time.schedule(after: .microseconds(1)) { [weak self] in
             guard let self, let node = cluster.nodes.first(where: { $0.id == voter }) else {
                 return
@@ -34,8 +35,8 @@ extension Nemesis {
         }
     }
 
-    /// The quorum's leader has written who votes from now on, and nobody else has that yet: others go on without it,
-    /// for a while.
+    /// In half of the cases, temporarily isolates a quorum leader that has appended a new voter set but not yet
+    /// replicated it.
     func votersWritten(by id: BrokerID) {
         guard !isOver, cluster.draw(0...1) == 0,
             let leader = cluster.nodes.first(where: { $0.id == id })
@@ -51,8 +52,8 @@ extension Nemesis {
         }
     }
 
-    /// The replicas of a partition that are in sync go one after the other, until one is left; then that one is
-    /// struck, and the others come back before it (KIP-966).
+    /// Kills a partition's ISR members one by one until one remains, and then fails that one too. The others restart
+    /// before it does. This is the last-replica-standing scenario of KIP-966.
     func leaveOneStanding() {
         let place = precious[cluster.draw(0...precious.count - 1)]
         var inSync = cluster.checker.inSync(place).compactMap { id in
@@ -75,7 +76,7 @@ extension Nemesis {
         }
     }
 
-    /// A majority of the controllers stays: without it nobody would notice who goes.
+    /// Kills `node` only if a majority of the controllers keeps running, because the quorum must be able to fence it.
     private func killIfPossible(_ node: SimulatedNode) {
         let controllers = cluster.nodes.filter(\.role.isController)
         let others = controllers.filter { $0.isRunning && !$0.isPaused && $0 !== node }

@@ -3,13 +3,13 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// Faults that come while a leader asks the controller to take a follower into an ISR. Question and answer are on their
-/// way for a millisecond, which chance alone hardly ever meets.
+/// Faults that are timed to coincide with an AlterPartition request that expands an ISR. The request and its response
+/// are in flight for about a millisecond, so random faults would rarely hit them.
 extension Nemesis {
-    /// Between two of them ISRs have time to become whole.
+    /// The minimum interval between two of these faults, which lets the ISRs recover.
     private static let calm = Duration.milliseconds(1_500)
 
-    /// A client or a node has given `bytes` to its connection `line`.
+    /// Called when a client or node sends `bytes` on the connection `line`. May inject a fault if they expand an ISR.
     func requestLeaves(_ bytes: SharedBytes, by line: SimulatedConnection) {
         guard line.port == SimulatedNode.controllerPort, !isOver, cluster.time.now >= calmUntil,
             let (leader, joiner) = expansion(in: bytes), cluster.draw(0...1) == 0
@@ -23,7 +23,8 @@ extension Nemesis {
         }
     }
 
-    /// The question is late, and the follower that it names is another by then, or none (KIP-903).
+    /// Delays the request and crashes the joining follower, so its broker epoch is stale when the request arrives
+    /// (KIP-903).
     private func delayQuestion(
         of leader: SimulatedNode, on line: SimulatedConnection, about joiner: SimulatedNode
     ) {
@@ -42,8 +43,8 @@ extension Nemesis {
         }
     }
 
-    /// The controller takes the follower in, which falls behind at once. The leader loses the answer, and hears late of
-    /// the metadata: it must count on a member of which it does not know (KIP-497).
+    /// Drops the response and delays the leader's metadata, while the joining follower immediately starts to lag. The
+    /// leader must count the follower as an ISR member without knowing that the controller added it (KIP-497).
     private func loseAnswer(
         to leader: SimulatedNode, on line: SimulatedConnection, about joiner: SimulatedNode
     ) {
@@ -58,14 +59,14 @@ extension Nemesis {
         cluster.time.schedule(after: .milliseconds(cluster.draw(5...50))) { line.vanish() }
     }
 
-    /// Not at once: the question leaves in the middle of somebody's turn.
+    /// Runs `strike` after a short delay, because the request is sent in the middle of a node's turn.
     private func soon(_ strike: @escaping () -> Void) {
         cluster.time.schedule(after: cluster.time.microseconds(1...2_000)) { [weak self] in
             if self?.isOver == false { strike() }
         }
     }
 
-    /// Who asks for whom, if the frame is an AlterPartition that makes an ISR larger.
+    /// Returns the leader and the joining follower if `frame` is an AlterPartition request that expands an ISR.
     private func expansion(in frame: SharedBytes) -> (SimulatedNode, SimulatedNode)? {
         guard frame.count > 8,
             frame.integer(at: 4, as: Int16.self) == ApiKey.alterPartition.rawValue

@@ -1,53 +1,54 @@
 internal import Model
 internal import Ports
 
-/// Draws faults from the seed, within the bounds in which Martlet promises to lose nothing.
+/// The fault injector. It chooses faults from the seed and stays within the limits in which Martlet guarantees no data
+/// loss.
 ///
-/// The bounds. What was durable may be gone at one node of a cluster, whose disk is exchanged: fewer than
-/// `min.insync.replicas` (2), and a minority of the voters. A voter's disk is only exchanged where the voters
-/// stand in the log with their directory ids: without them the quorum cannot tell that a voter has forgotten
-/// its votes. A disk that lies about syncs does not lose power afterwards: what such a disk keeps nobody can
-/// promise. Bits flip on one disk of a cluster none of which was exchanged, and only where all other replicas have
-/// what is lost.
+/// The limits are:
+/// - At most one node's disk is replaced. That is fewer than `min.insync.replicas` (2) and a minority of the voters.
+/// - A voter's disk is replaced only if the voters are stored in the log with their directory ids. Without those ids,
+///   the quorum cannot detect that a voter has lost its votes.
+/// - A disk that ignores fsync never loses power afterwards, because no guarantee could hold on such a disk.
+/// - Bits flip on at most one disk, only if no disk was replaced, and only in data that all other replicas have.
 final class Nemesis {
     let cluster: SimulatedCluster
     var faultCount = 0
-    /// Whose disk was exchanged: no other may be.
+    /// The node whose disk was replaced. No other disk may be replaced.
     private(set) var replaced: BrokerID?
     private var liars: Set<BrokerID> = []
-    /// Their disks were full, failed or hung: what a node then takes out of service comes back when it is started anew.
+    /// Nodes whose disks were full, failed or stalled. They need a restart to bring offline directories back.
     private var spoiled: Set<BrokerID> = []
 
-    /// Asked before a voter's disk is exchanged: a minority of those who vote now must bear it.
+    /// Returns whether a voter's disk may be replaced now. The lost voter must be a minority of the current voter set.
     var mayExchangeVoter: () -> Bool = { true }
 
-    /// Called when the quorum's leader was cut off with a new set of voters that nobody else has.
+    /// Called when the quorum leader is isolated with a new voter set that it has not replicated.
     var whenLeaderIsCutOff: (SimulatedNode) -> Void = { _ in }
 
-    /// Called when a bit of a partition was forgotten.
+    /// Called when a bit of a partition's log is flipped.
     var whenBitFlips: (TopicPartition) -> Void = { _ in }
 
-    /// Whose disk forgets bits: no other may.
+    /// The node on whose disk bits flip. No other disk may be corrupted.
     private var forgetful: BrokerID?
-    /// Partitions of which bits may be forgotten; empty in most worlds.
+    /// Partitions in which bits may flip. Empty in most runs.
     private let fragile: [TopicPartition]
-    /// Partitions with a promise.
+    /// Partitions with a durability guarantee.
     let precious: [TopicPartition]
 
     private let lacksDescriptors: Bool
-    /// Nil in most worlds.
+    /// The state of the checkpoint fault. Nil in most runs.
     var bookTrouble: BookTrouble?
-    /// Voters crash as soon as they have voted, up to then.
+    /// Until this time, voters may crash right after they grant a vote.
     var stormUntil = Instant.zero
-    /// Leaders that ask for another ISR are left alone up to then.
+    /// Until this time, no fault is injected into ISR expansions.
     var calmUntil = Instant.zero
-    /// No fault comes any more.
+    /// True once fault injection has ended.
     private(set) var isOver = false
 
     /// - Parameters:
-    ///   - precious: partitions of which nothing may be lost.
-    ///   - fragile: partitions in which bits flip at rest.
-    ///   - traits: which of the faults come that most worlds have not.
+    ///   - precious: Partitions that must not lose data.
+    ///   - fragile: Partitions in which bits flip on disk.
+    ///   - traits: The optional faults that are enabled in this run.
     init(
         of cluster: SimulatedCluster, precious: [TopicPartition], fragile: [TopicPartition],
         _ traits: WorldTraits
@@ -71,7 +72,7 @@ final class Nemesis {
         cluster.nodes[cluster.draw(0...cluster.nodes.count - 1)]
     }
 
-    /// One fault, or the end of one.
+    /// Injects or heals one random fault.
     func strike() {
         guard !cluster.time.isHalted else { return }
         faultCount += 1
@@ -115,7 +116,7 @@ final class Nemesis {
         if !liars.contains(node.id) { node.losePower(afterOperations: cluster.draw(0...40)) }
     }
 
-    /// Its disk is not as it should be: what the node gives up comes back in peace.
+    /// Marks the node's disk as faulty, so that `makePeace` restarts the node to bring offline directories back.
     func spoil(_ node: SimulatedNode) { spoiled.insert(node.id) }
 
     private func strikeDisk(of node: SimulatedNode) {
@@ -140,7 +141,7 @@ final class Nemesis {
         default:
             guard replaced == nil else { return }
             liars.insert(node.id)
-            // One that is on its way may be slow to come.
+            // Cancel any scheduled power loss, which could otherwise trigger after the disk starts ignoring fsync.
             node.disk.forgetPowerFailure()
             cluster.checker.distrust(node.id)
             node.disk.liesAboutSyncs = cluster.draw(0...1) == 0
@@ -149,7 +150,7 @@ final class Nemesis {
         cluster.timeline.add("disk of node \(node.id.rawValue) \(fault)")
     }
 
-    /// Whatever the node lets go of, it stays so.
+    /// Sets a random level of file descriptor availability. The level does not change when the node closes descriptors.
     private func changeDescriptorSupply(of node: SimulatedNode) {
         let stages: [DescriptorSupply] = [.ample, .low, .noneForConnections, .spent]
         let supply = stages[cluster.draw(0...stages.count - 1)]
@@ -157,8 +158,8 @@ final class Nemesis {
         cluster.timeline.add("descriptors of node \(node.id.rawValue): \(supply)")
     }
 
-    /// One of the directories fails; not that of the metadata, without which there is no node. In half of all cases
-    /// nothing can be read there either, and the node is started without it: it comes back with all it holds.
+    /// Fails a log directory other than the metadata directory, which the node cannot run without. In half of the cases
+    /// reads fail too, and the node restarts without the directory. The directory later returns with all its data.
     func failDirectory(of node: SimulatedNode) {
         let others = node.directories.dropFirst()
         let directory = others[others.startIndex + cluster.draw(0...others.count - 1)]
@@ -179,7 +180,7 @@ final class Nemesis {
         }
     }
 
-    /// Nothing happens where the bounds do not allow it.
+    /// Replaces the node's disk, unless that would exceed the fault limits.
     func replaceDisk(of node: SimulatedNode) {
         guard replaced == nil, liars.isEmpty, forgetful == nil else { return }
         guard !node.role.isController || cluster.plan.keepsVotersInLog else { return }
@@ -188,7 +189,7 @@ final class Nemesis {
         node.replaceDisk()
     }
 
-    /// A bit of a batch flips, where all other replicas have it.
+    /// Flips one bit in a batch that all other replicas have.
     private func flipBit(on node: SimulatedNode) {
         guard node.role.isBroker, replaced == nil, forgetful == nil || forgetful == node.id else {
             return
@@ -208,11 +209,12 @@ final class Nemesis {
         whenBitFlips(place)
     }
 
-    /// Byte of a batch from which on bits flip. Before lie offset, length and epoch, which its checksum does not cover,
-    /// and the number of the format, without which nobody can read on, the checker neither.
+    /// The first byte of a batch that may be corrupted. The preceding bytes are the offset, length and epoch, which the
+    /// CRC does not cover, and the magic byte, without which even the checker cannot parse the log.
     private static let checkedFrom = 17
 
-    /// What was written since, and what was noted of the cut, is on no disk yet.
+    /// In half of the cases, cuts the power shortly after a truncation, before later appends and checkpoints are
+    /// durable.
     private func logWasCut(on id: BrokerID) {
         guard !isOver, cluster.draw(0...1) == 0 else { return }
         let (delay, pause) = (
@@ -244,7 +246,7 @@ final class Nemesis {
         }
     }
 
-    /// Two halves that do not see each other; one node may see both.
+    /// Splits the network into two random groups. In half of the cases, `node` stays connected to both.
     private func divide(around node: SimulatedNode) {
         let isBridge = cluster.draw(0...1) == 0
         var sides: [Bool] = []
@@ -276,7 +278,7 @@ final class Nemesis {
         cluster.network.breakSilently(at: node.host, to: other.host)
     }
 
-    /// One connection is late, and the others between the same nodes are not.
+    /// Delays one connection between two nodes and leaves their other connections unaffected.
     private func delayOneConnection(of node: SimulatedNode) {
         let others = others(than: node)
         let other = others[cluster.draw(0...others.count - 1)]
@@ -287,15 +289,15 @@ final class Nemesis {
         cluster.network.delayOne(from: node.host, to: other.host, by: delay)
     }
 
-    // MARK: Peace
+    // MARK: Healing
 
-    /// There is peace from now on.
+    /// Ends fault injection and heals all faults.
     func end() {
         isOver = true
         makePeace()
     }
 
-    /// All works again, but for what was lost.
+    /// Heals all faults and restarts stopped nodes. Lost data stays lost.
     func makePeace() {
         guard !cluster.time.isHalted else { return }
         cluster.heal()

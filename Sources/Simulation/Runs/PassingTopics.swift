@@ -1,23 +1,23 @@
 internal import Metadata
 internal import Model
 
-/// Topics that come and go while faults strike, under names that are used again. Now and then somebody writes to
-/// them: to many the first record comes as they go.
+/// Short-lived topics that are created and deleted under reused names during fault injection. They receive occasional
+/// records, and many get their first record while they are being deleted.
 final class PassingTopics {
     struct Topic {
         let name: Identifier
         var partitionCount: Int32
     }
 
-    /// Topics that are there at once.
+    /// The maximum number of topics that exist at the same time.
     static let countMax = 4
-    /// Records that each partition gets while its topic goes.
+    /// The number of records produced to each partition while its topic is being deleted.
     static let lastWords = 4
 
     private let cluster: SimulatedCluster
     private let writer: RecordWriter
     private var topics: [Topic] = []
-    /// The last that was to be deleted.
+    /// The topic most recently chosen for deletion.
     private var leaving: Topic?
 
     init(on cluster: SimulatedCluster) {
@@ -26,7 +26,7 @@ final class PassingTopics {
         cluster.checker.whenDeleted = { [weak self] in self?.deleted($0) }
     }
 
-    /// A topic that is to be made; nil if there are enough.
+    /// Returns a new topic to create, or nil if `countMax` topics exist.
     func make() -> Topic? {
         let names: [Identifier] = (0..<Self.countMax).map { "chore-\($0)" }
         guard let name = names.first(where: { name in !topics.contains { $0.name == name } })
@@ -36,7 +36,7 @@ final class PassingTopics {
         return topic
     }
 
-    /// A topic that gets one partition more; nil if there is none.
+    /// Returns a random topic with its partition count incremented, or nil if no topic exists.
     func grow() -> Topic? {
         guard !topics.isEmpty else { return nil }
         let index = cluster.draw(0...topics.count - 1)
@@ -44,7 +44,7 @@ final class PassingTopics {
         return topics[index]
     }
 
-    /// A topic that is to be deleted; nil if there is none.
+    /// Returns a random topic to delete, or nil if no topic exists.
     func remove() -> Topic? {
         guard !topics.isEmpty else { return nil }
         let topic = topics.remove(at: cluster.draw(0...topics.count - 1))
@@ -52,7 +52,8 @@ final class PassingTopics {
         return topic
     }
 
-    /// A topic that is to be deleted and made anew at once, with something in each of its logs; nil if there is none.
+    /// Produces to each partition of a random topic and returns that topic to be deleted and recreated. Returns nil if
+    /// no topic exists.
     func replace() -> Topic? {
         guard !topics.isEmpty else { return nil }
         let topic = topics[cluster.draw(0...topics.count - 1)]
@@ -61,12 +62,12 @@ final class PassingTopics {
         return topic
     }
 
-    /// Writes to all partitions of a topic, if they are there.
+    /// Produces one record to each existing partition of the topic.
     func writeEverywhere(_ topic: Topic) {
         for number in 0..<topic.partitionCount { write(to: TopicPartition(topic.name, number)) }
     }
 
-    /// Its partitions are written to as their logs are taken away.
+    /// Produces to a deleted topic's partitions while the brokers remove their logs.
     private func deleted(_ id: TopicID) {
         guard let topic = leaving else { return }
         let places = (0..<topic.partitionCount).map { TopicPartition(topic.name, $0) }
@@ -79,7 +80,7 @@ final class PassingTopics {
         }
     }
 
-    /// Writes to one partition, if there is any.
+    /// Produces one record to a random partition, if any topic exists.
     func visit() {
         guard !topics.isEmpty else { return }
         let topic = topics[cluster.draw(0...topics.count - 1)]
@@ -87,7 +88,8 @@ final class PassingTopics {
         write(to: TopicPartition(topic.name, number))
     }
 
-    /// Each record names its topic by what no other one has: a topic that is new has none of its namesake's.
+    /// Produces a record whose value is the topic id, and checks that the log has no records from an earlier topic with
+    /// the same name.
     private func write(to place: TopicPartition) {
         let checker = cluster.checker
         guard let key = checker.key(of: place), let leader = checker.leadership(of: place)?.node

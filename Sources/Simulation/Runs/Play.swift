@@ -1,18 +1,18 @@
-/// All that decides a history.
+/// The parameters that fully determine a simulation run.
 public struct Play: Equatable, Sendable {
     public let seed: UInt64
     public let kind: SeedKind
-    /// Counts for the kind `faults` only.
+    /// The size of the run. It applies only to the kind `faults`.
     public let size: FaultRun.Size
 
-    /// - Parameter kind: nil for what the seed's number says.
+    /// - Parameter kind: The kind of run, or nil to derive it from the seed.
     public init(_ seed: UInt64, _ kind: SeedKind? = nil, _ size: FaultRun.Size = .init()) {
         self.seed = seed
         self.kind = kind ?? SeedKind(of: seed)
         self.size = size
     }
 
-    /// What a command line says to have it played.
+    /// The command-line arguments that reproduce this run.
     public var words: [String] {
         var words = ["\(seed)"]
         if kind != SeedKind(of: seed) { words.append(kind.rawValue) }
@@ -23,7 +23,7 @@ public struct Play: Equatable, Sendable {
         return words
     }
 
-    /// - Parameter records: whether the timeline is kept.
+    /// - Parameter records: Whether to record the timeline.
     func run(records: Bool) -> any SeedRun {
         switch kind {
         case .faults: FaultRun(seed: seed, size, records: records)

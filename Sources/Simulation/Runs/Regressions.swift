@@ -1,9 +1,9 @@
-/// Seeds that once failed, each with what it found, so that they are played again with every change.
+/// Seeds that failed in the past, each with the bug that it found. They are rerun for every change.
 ///
-/// A change of what seeds draw makes other histories of them. Where a bug could be shown to a mind alone it has a
-/// test there too.
+/// Changing how the simulator draws random numbers changes the histories of these seeds. For that reason, a bug that
+/// can be reproduced in a single state machine also has a unit test there.
 public enum Regressions {
-    /// Each of the kind and the size in which it failed.
+    /// The regression seeds, each with the kind and size in which it failed.
     public static let found: [(play: Play, bug: String)] =
         ofFaults.map { (Play($0.seed, .faults), $0.bug) }
         + ofGroups.map { (Play($0.seed, .groups), $0.bug) }

@@ -1,12 +1,12 @@
-/// What the door of the simulator is asked to play: `200`, `17-400`, `--timeline`, `--twice`.
+/// The parsed command line of the `simulate` executable, for example `200`, `17-400`, `--timeline` or `--twice`.
 public struct SeedOrder: Equatable, Sendable {
-    /// In order.
+    /// The runs to execute, in order.
     public let plays: [Play]
-    /// All that happened is shown, for failed seeds and others.
+    /// If true, the full timeline is printed for every seed, whether or not it fails.
     public var showsTimeline = false
-    /// Each seed is played twice, and its two histories must be one.
+    /// If true, each seed runs twice and both runs must have the same trace.
     public var playsTwice = false
-    /// The first seed that fails is the last that is played.
+    /// If true, execution stops after the first failing seed.
     public var endsAtFailure = false
 
     public static let usage = """
@@ -34,7 +34,7 @@ public struct SeedOrder: Equatable, Sendable {
         --seconds    faults strike for so long, in virtual time; else 15 s
         """
 
-    /// Reads the words of a command line; nil if they say nothing sensible.
+    /// Parses command-line arguments. Returns nil if they are invalid.
     public init?(_ words: [String]) {
         var seeds: [UInt64]?
         var wantsRegressions = false
@@ -60,10 +60,10 @@ public struct SeedOrder: Equatable, Sendable {
                 seeds = named
             }
         }
-        // Only these have a size.
+        // Only fault runs have a size.
         if size != FaultRun.Size() { kind = .faults }
         if wantsRegressions {
-            // Each is played as it was found.
+            // Regression seeds always run with the kind and size in which they failed.
             guard seeds == nil, kind == nil else { return nil }
             plays = Regressions.found.map(\.play)
         } else {

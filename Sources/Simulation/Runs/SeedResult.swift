@@ -1,17 +1,17 @@
-/// What came of a seed.
+/// The result of running one seed.
 public struct SeedResult {
-    /// Lines around a violation that are shown if not all are wanted.
+    /// The number of timeline lines printed for a violation unless the full timeline is requested.
     static let linesAround = 80
 
     public let seed: UInt64
     public let isFaultless: Bool
-    /// One line, without the seed.
+    /// A one-line summary that does not include the seed.
     public let summary: String
-    /// What was broken, what happened before, and how to play it again; empty if nothing was asked for or
-    /// broken.
+    /// The violations, the events before them and the command to reproduce them. Empty if the seed passed and no
+    /// timeline was requested.
     public let details: String
 
-    /// Plays a seed. Its timeline is only kept when it is wanted: a seed that fails is played again for it.
+    /// Runs a seed. The timeline is recorded only on request, so a failing seed is run again to record it.
     public static func of(_ play: Play, _ order: SeedOrder) -> SeedResult {
         let run = play.run(records: order.showsTimeline)
         run.play()

@@ -1,16 +1,16 @@
-/// One seed, from its cluster to its judgement.
+/// A complete simulation of one seed, from cluster startup to final verification.
 protocol SeedRun: AnyObject {
     var cluster: SimulatedCluster { get }
-    /// One line.
+    /// A one-line summary of the run.
     var summary: String { get }
-    /// Plays it to the end, or to the first rule that is broken.
+    /// Runs the seed to completion or to the first violation.
     func play()
 }
 
 extension SeedRun {
     var isFaultless: Bool { cluster.checker.violations.isEmpty }
 
-    /// What was broken, and what happened last.
+    /// Returns the violations, followed by the last `lines` lines of the timeline.
     func report(lines: Int) -> [String] {
         cluster.checker.violations.map(\.description) + cluster.timeline.last(lines)
     }
@@ -22,18 +22,19 @@ extension TransactionRun: SeedRun {}
 extension ShareRun: SeedRun {}
 extension SlowRun: SeedRun {}
 
-/// What a seed is a history of. The words are those of the command line.
+/// The kind of run that a seed executes. The raw values are the command-line flags.
 public enum SeedKind: String, Sendable {
     case faults = "--faults"
     case groups = "--groups"
     case transactions = "--transactions"
     case shares = "--shares"
-    /// Only where it is asked for.
+    /// Runs only when requested explicitly. No seed selects it by default.
     case streams = "--streams"
     /// All disks or all links are slow at once. Not part of the default mix.
     case slow = "--slow"
 
-    /// Of eight seeds one is of members of a group, one of transactions, and one of members of a share group.
+    /// Derives the kind from a seed. Of every eight seeds, one tests consumer groups, one transactions and one share
+    /// groups.
     init(of seed: UInt64) {
         switch seed % 16 {
         case 0, 8: self = .groups

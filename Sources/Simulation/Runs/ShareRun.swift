@@ -1,16 +1,17 @@
 internal import Model
 
-/// One seed of a share group: its members accept, release and reject records, come, leave, crash and vanish, while
-/// brokers are killed, paused and cut off from each other; then peace, in which all records are done with.
+/// The share group run for one seed. Members accept, release and reject records, and they join, leave, crash and lose
+/// power while brokers are killed, paused and isolated. After all faults are healed, every record must be acknowledged
+/// or archived.
 ///
-/// In half of the seeds the group is given only what is committed, and a producer of transactions writes to its topic.
+/// In half of the seeds, the group uses `read_committed` and a transactional producer writes to its topic.
 public final class ShareRun {
-    /// Who is struck while the leader of a partition has a coordinator keep what members have said.
+    /// The node to fail while a partition leader writes share state to the share coordinator.
     public enum Victim: CaseIterable, Sendable {
         case leader
         case coordinator
         case both
-        /// It does not die: members reach it as before, and other brokers do not.
+        /// The leader keeps running but is isolated from the other brokers. Members can still reach it.
         case leaderAlone
     }
 
@@ -29,18 +30,18 @@ public final class ShareRun {
     private var members: [SimulatedShareMember] = []
     private var memberCount = 0
     private var faultCount = 0
-    /// Faults are of this kind only; nil: of all kinds.
+    /// The only kind of fault to inject, or nil to inject all kinds.
     private let victim: Victim?
     public private(set) var ambushCount = 0
-    /// Nil if the group is given everything.
+    /// The transaction history, or nil if the group uses `read_uncommitted`.
     private let transactions: TransactionBook?
     private var transactor: SimulatedTransactor?
-    /// Records come again; for transactions each counts once.
+    /// The records already delivered. The transaction check counts a redelivered record only once.
     private var seen: Set<String> = []
 
     /// - Parameters:
-    ///   - victim: nothing happens but that these die, at bad moments.
-    ///   - records: whether the timeline is kept.
+    ///   - victim: If set, the only injected fault is the failure of this node during a share state write.
+    ///   - records: Whether to record the timeline.
     public init(seed: UInt64, _ victim: Victim? = nil, records: Bool = true) {
         self.victim = victim
         var plan = ClusterPlan.combined(3)
@@ -76,7 +77,7 @@ public final class ShareRun {
 
     deinit { cluster.end() }
 
-    /// One line.
+    /// A one-line summary of the run.
     public var summary: String {
         "\(cluster.verdict), share group, \(cluster.time.eventCount) events in "
             + "\(cluster.timeline.elapsed) s, \(faultCount) faults, \(memberCount) members, "
@@ -84,11 +85,11 @@ public final class ShareRun {
             + String(cluster.time.trace.hash, radix: 16)
     }
 
-    // MARK: The play
+    // MARK: Running
 
-    /// Plays it to the end, or to the first rule that is broken.
+    /// Runs the seed to completion or to the first violation.
     public func play() {
-        // Who is cut off is missed for its session.
+        // An isolated leader is replaced only after its broker session expires, so wait longer between faults.
         let pauses = victim == .leaderAlone ? 3_000...5_000 : 200...2_000
         cluster.play(workload, faultTime: Self.faultTime, pauses: pauses) {
             begin()
@@ -105,7 +106,7 @@ public final class ShareRun {
             admin.configure(Self.group, "share.isolation.level", "read_committed", isGroup: true)
         }
         _ = cluster.time.pass(atMost: .seconds(5)) { admin.isIdle }
-        // Every broker has heard of it by then.
+        // Give every broker time to apply the group's configuration.
         cluster.time.pass(.milliseconds(500))
         workload.start(1, every: .milliseconds(20))
         if let transactions {
@@ -138,7 +139,7 @@ public final class ShareRun {
         faultCount += 1
         if let victim {
             cluster.makePeace()
-            // Who leads everything asks nobody.
+            // Spread the leaders. A broker that leads both the partition and its state sends no request.
             admin.electPreferredLeaders()
             return ambush(victim)
         }
@@ -160,8 +161,8 @@ public final class ShareRun {
         }
     }
 
-    /// The next time that a leader has a coordinator keep something, one of them is struck, at once or a little later:
-    /// the state may be kept by then, and its answer be on its way.
+    /// Fails `victim` at or shortly after the next WriteShareGroupState request. The state may already be persisted by
+    /// then, with the response still in flight.
     private func ambush(_ victim: Victim) {
         let pause = Duration.microseconds(Int64(cluster.draw(0...3_000)))
         cluster.checker.whenShareStateIsSent { [unowned self] leader, coordinator in

@@ -1,27 +1,27 @@
 internal import Model
 
-// What the runs of one workload have in common.
+// Code shared by the runs that have a single workload.
 
 extension SimulatedCluster {
-    /// Ten times what a long run has.
+    /// The event budget of a run, ten times what a long run needs.
     private static let eventsMax = 4_000_000
 
-    /// Has a run end with the first rule that is broken, or when something goes round without an end.
+    /// Configures the run to halt at the first violation or when it exceeds its event budget.
     func beginRun(records: Bool) {
         timeline.isRecording = records
         time.eventsMax = Self.eventsMax
         checker.whenBroken = { [time] in time.halt() }
     }
 
-    /// How a run came out, in a word.
+    /// The outcome of the run: `ok`, or `FAILED` followed by the first violated rule.
     var verdict: String { checker.violations.first.map { "FAILED \($0.rule)" } ?? "ok" }
 
-    /// Plays a run to its end, or to the first rule that is broken.
+    /// Executes a run to completion or to the first violation.
     ///
     /// - Parameters:
-    ///   - begin: called once the topic of `workload` is there.
-    ///   - strike: called for `faultTime`, again and again after `pauses`, in milliseconds.
-    ///   - recover: makes peace, and judges.
+    ///   - begin: Called once the workload's topic exists.
+    ///   - strike: Called repeatedly during `faultTime`, after random delays from `pauses` in milliseconds.
+    ///   - recover: Heals all faults and verifies the result.
     func play(
         _ workload: Workload, faultTime: Duration, pauses: ClosedRange<Int>, begin: () -> Void,
         strike: () -> Void, recover: () -> Void

@@ -1,8 +1,9 @@
 internal import Client
 internal import Model
 
-/// One seed of transactions: their producers crash and are followed by others of the same id, while brokers are killed,
-/// paused and cut off; then peace, in which each producer commits once more everywhere, and all of it is read.
+/// The transaction run for one seed. Producers crash and are replaced under the same transactional id while brokers are
+/// killed, paused and isolated. After all faults are healed, each producer must commit a transaction to all partitions,
+/// and all committed records must be read.
 public final class TransactionRun {
     static let faultTime = Duration.seconds(20)
     static let settlingMax = Duration.seconds(60)
@@ -13,12 +14,12 @@ public final class TransactionRun {
     private let workload: Workload
     private let admin: SimulatedAdmin
     private var producers: [SimulatedTransactor] = []
-    /// It reads as long as somebody has it.
+    /// The `read_committed` consumer. This reference keeps it alive.
     private var reader: SimulatedReader?
     private var lifeCount = 0
     private var faultCount = 0
 
-    /// - Parameter records: whether the timeline is kept.
+    /// - Parameter records: Whether to record the timeline.
     public init(seed: UInt64, records: Bool = true) {
         var plan = ClusterPlan.combined(3)
         plan.settings = [
@@ -35,7 +36,7 @@ public final class TransactionRun {
 
     deinit { cluster.end() }
 
-    /// One line.
+    /// A one-line summary of the run.
     public var summary: String {
         "\(cluster.verdict), transactions, \(cluster.time.eventCount) events in "
             + "\(cluster.timeline.elapsed) s, \(faultCount) faults, \(book.commitCount) committed, "
@@ -43,9 +44,9 @@ public final class TransactionRun {
             + String(cluster.time.trace.hash, radix: 16)
     }
 
-    // MARK: The play
+    // MARK: Running
 
-    /// Plays it to the end, or to the first rule that is broken.
+    /// Runs the seed to completion or to the first violation.
     public func play() {
         cluster.play(workload, faultTime: Self.faultTime, pauses: 200...2_000) {
             let reader = workload.makeReader(isolation: .readCommitted)
@@ -60,7 +61,7 @@ public final class TransactionRun {
         }
     }
 
-    /// A producer that takes the place of who had the id before.
+    /// Starts a producer that takes over the transactional id `id` from any previous producer.
     private func follow(_ id: Identifier) -> SimulatedTransactor {
         lifeCount += 1
         let producer = SimulatedTransactor(
@@ -84,7 +85,7 @@ public final class TransactionRun {
             let index = cluster.draw(0...producers.count - 1)
             let former = producers[index]
             producers[index] = follow(former.id)
-            // Of half of them the follower begins while they still go on.
+            // In half of the cases, the new producer starts while the old one is still running.
             if cluster.draw(0...1) == 0 { cluster.time.pass(.milliseconds(500)) }
             former.crash()
         case 9, 10, 11: moveLeader()
@@ -92,8 +93,8 @@ public final class TransactionRun {
         }
     }
 
-    /// The leadership of a partition moves while all are well, and the third node hears late of it: what it has for the
-    /// leader goes to who led before.
+    /// Moves a partition's leadership without a failure and delays the third node's metadata. That node then sends its
+    /// transaction markers to the previous leader.
     private func moveLeader() {
         let place = workload.partitions[cluster.draw(0...workload.partitions.count - 1)]
         let inSync = cluster.checker.inSync(place)
@@ -116,7 +117,7 @@ public final class TransactionRun {
             producers.allSatisfy(\.isDone) && book.isAllRead
         }
         if settles {
-            // What should not be read would come now.
+            // Wait so that any records that should not be visible have time to arrive.
             cluster.time.pass(.seconds(1))
             book.judge()
         } else if !cluster.time.isHalted {

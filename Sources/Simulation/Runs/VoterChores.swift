@@ -1,33 +1,33 @@
 internal import InternalRecords
 internal import Model
 
-/// An operator who takes voters out of the quorum and puts them back, and replaces the one whose disk was
-/// exchanged by what came in its place (KIP-853).
+/// The admin workload that removes voters from the quorum and adds them back (KIP-853). It also replaces a voter whose
+/// disk was replaced with that node's new directory id.
 ///
-/// At most one is out at a time. A request whose answer was lost may be carried out much later, when a broker
-/// that held it wakes up: then nobody knows how many vote, and no disk may be exchanged any more.
+/// At most one voter is removed at a time. A request whose response was lost may take effect much later, when a paused
+/// broker resumes and forwards it. The size of the voter set is then unknown, so no disk may be replaced afterwards.
 final class VoterChores {
     private enum State {
         case whole
-        /// It was taken out.
+        /// This node was removed from the voter set.
         case without(SimulatedNode)
     }
 
     private let cluster: SimulatedCluster
     private let admin: SimulatedAdmin
-    /// One who wants the voter back that was just taken out, or out again that was just added, and does not wait
-    /// until the change before is committed; in half of the runs.
+    /// A second admin client that tries to undo the latest voter change without waiting for it to commit. It exists in
+    /// half of the runs.
     private let hasty: SimulatedAdmin?
     private let controllers: [SimulatedNode]
-    /// As each of them was added last.
+    /// Each controller's identity when it was last added as a voter.
     private var known: [VotersRecord.Voter]
     private var state = State.whole
-    /// Who is being added by a request that does not wait for the commit.
+    /// The node being added by a request that does not wait for the commit.
     private var adding: SimulatedNode?
-    /// Who was added, and may have been taken out again.
+    /// A node that was added and that `hasty` may have removed again.
     private var doubtful: SimulatedNode?
     private var wishes = 0
-    /// Rounds of removal and addition.
+    /// The number of remove-and-add cycles started.
     private(set) var changeCount = 0
 
     init(on cluster: SimulatedCluster) {
@@ -40,20 +40,20 @@ final class VoterChores {
         known = controllers.map(\.asVoter)
     }
 
-    /// Whether everybody votes, without doubt, so that one of them may lose its disk.
+    /// True if all controllers are certain to be voters, so one of them may lose its disk.
     var allVote: Bool {
         guard case .whole = state, admin.isIdle, hasty == nil || wishes == 0 else { return false }
         return admin.attemptCount == wishes && exchanged == nil
     }
 
-    /// Whose directory is another than it was added with.
+    /// The index of the controller whose directory id has changed since it was added, if any.
     private var exchanged: Int? {
         controllers.indices.first {
             controllers[$0].asVoter.voterDirectoryID != known[$0].voterDirectoryID
         }
     }
 
-    /// Does one thing, if the one before is done.
+    /// May start one voter change, unless the previous one is still pending.
     func doOne() {
         guard isIdle else { return }
         switch state {
@@ -67,7 +67,7 @@ final class VoterChores {
         }
     }
 
-    /// Nothing is asked for; who may have been taken out again counts as out.
+    /// True if no request is pending. As a side effect, a node that may have been removed again is marked as removed.
     private var isIdle: Bool {
         guard admin.isIdle, hasty?.isIdle != false else { return false }
         adding = nil
@@ -83,8 +83,8 @@ final class VoterChores {
         admin.addVoter(node.asVoter, waitsForCommit: waitsForCommit)
     }
 
-    /// The quorum's leader was cut off as soon as it had written who votes. Who is in haste reaches it still, and
-    /// wants out again who was just added.
+    /// Called when the quorum leader is isolated right after it appended a voter set. The `hasty` client can still
+    /// reach it and asks it to remove the voter that was just added.
     func leaderCutOff(_ leader: SimulatedNode) {
         guard leader.role.isBroker, let hasty, hasty.isIdle, let node = adding else { return }
         doubtful = node
@@ -105,7 +105,7 @@ final class VoterChores {
         state = .without(controllers[index])
     }
 
-    /// Brings back who is out; whether nothing is left to do.
+    /// Takes the next step towards restoring the full voter set. Returns true when nothing is left to do.
     func finish() -> Bool {
         guard isIdle else { return false }
         switch state {

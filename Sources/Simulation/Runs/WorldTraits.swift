@@ -1,36 +1,36 @@
 internal import Model
 
-/// What some worlds have and most have not. Every third seed is of another kind than the rest, by a draw of its own: so
-/// what is added here changes no history of the others.
+/// The optional features and faults of a `FaultRun`. Every third seed chooses most of them with a separate random
+/// generator, so adding a trait does not change the histories of the other seeds.
 struct WorldTraits {
-    /// Bits flip at rest, and the nodes look for that all the time.
+    /// Bits flip on disk, and the scrubber runs continuously.
     private(set) var forgets = false
     /// A topic is compacted.
     private(set) var compacts = false
-    /// Brokers have two log directories, which can fail on their own, and replicas move between them.
+    /// Brokers have two log directories that can fail independently, and replicas move between them.
     private(set) var hasTwoDirectories = false
-    /// Partitions move between brokers.
+    /// Partitions are reassigned between brokers.
     private(set) var reassigns = false
-    /// Controllers are taken out of the voters and put back.
+    /// Controllers are removed from the voter set and added back.
     private(set) var changesVoters = false
-    /// A topic keeps only so much, and an operator has records deleted.
+    /// A topic has size-based retention and receives DeleteRecords requests.
     private(set) var retains = false
-    /// Another keeps nothing, and is hardly written: mostly its logs are empty.
+    /// A topic has `retention.bytes=0` and few writes, so its logs are usually empty.
     private(set) var empties = false
-    /// Consumers read from the replica that is near them (KIP-392).
+    /// Consumers fetch from the replica in their rack (KIP-392).
     private(set) var readsNearby = false
-    /// The power often fails soon after a log was cut.
+    /// The power often fails soon after a log truncation.
     private(set) var losesPowerAtCuts = false
-    /// What nodes keep beside their logs cannot always be written, while all else can.
+    /// Checkpoint writes fail or hang for a while, although all other writes succeed.
     private(set) var troublesBooks = false
-    /// Faults come just while ISRs change, or how large they must be.
+    /// Faults are timed to coincide with changes of the ISR or of `min.insync.replicas`.
     let troublesISRs: Bool
-    /// Nodes are short of descriptors now and then.
+    /// Nodes occasionally run low on file descriptors.
     let lacksDescriptors: Bool
     /// The run starts with a `CutOffLeaderCheck`.
     let cutsOffLeader: Bool
 
-    /// Of each record of the topics with a promise: records that lie in several sectors can be torn within.
+    /// The padding of each record in the durable topics. A record that spans several sectors can be torn in the middle.
     private(set) var paddingBytes = 0
 
     init(of seed: UInt64) {
@@ -60,18 +60,18 @@ struct WorldTraits {
             + (compacts
                 ? ["log.cleaner.backoff.ms=300", "log.cleaner.dedupe.buffer.size=2097152"] : [])
             + (retains ? ["log.retention.check.interval.ms=300"] : [])
-            // Out of step with the looks for room, which would always come just before.
+            // Keep this out of phase with the free-space check, which would otherwise always run just before it.
             + (troublesBooks ? ["log.flush.offset.checkpoint.interval.ms=1100"] : [])
     }
 
-    /// Of the topics with a promise, in which bits flip: only closed segments are looked at.
+    /// The segment size of the durable topics. It is smaller when bits flip, because only closed segments are scrubbed.
     var segmentBytes: String { forgets ? "4096" : "16384" }
 
-    /// Of the topic that is compacted. Offsets are missing between its segments only when what is left of it fills more
-    /// than one, which must come soon where a restart is to meet that.
+    /// The segment size of the compacted topic. Offset gaps between segments appear only when the compacted data fills
+    /// more than one segment, and that must happen early for a restart to encounter them.
     var compactedSegmentBytes: String { troublesBooks ? "2048" : "4096" }
 
-    /// In words, for one who reads of a seed.
+    /// The enabled traits as text, for a seed's report.
     var description: String {
         let words: [(Bool, String)] = [
             (forgets, "bits flip"), (compacts, "compaction"),

@@ -1,14 +1,14 @@
 internal import Model
 
-/// Events by time and then by order of scheduling: a binary heap of numbers, whose work lies in `EventWorks`.
+/// A binary min-heap of events, ordered by time and then by scheduling order. The closures are stored in `EventWorks`.
 ///
-/// What is called off keeps its place, and is passed over when it comes to the top. When most of the heap is of that
-/// kind, it is made anew without it.
+/// A cancelled event stays in the heap and is skipped when it reaches the top. When most entries are cancelled, the
+/// heap is rebuilt without them.
 struct EventHeap {
     struct Entry {
         let at: Instant
         let sequence: UInt64
-        /// Where its work lies.
+        /// The slot in `EventWorks` that holds the event's closure.
         let slot: Int
 
         func precedes(_ other: Entry) -> Bool {
@@ -17,9 +17,9 @@ struct EventHeap {
     }
 
     private var entries: [Entry] = []
-    /// Entries that were called off.
+    /// The number of cancelled entries still in the heap.
     private var cancelledCount = 0
-    /// A heap that is no larger is not made anew.
+    /// A heap of this size or smaller is never rebuilt.
     private static let smallCount = 256
 
     var first: Entry? { entries.first }
@@ -36,7 +36,7 @@ struct EventHeap {
         entries[place] = entry
     }
 
-    /// Takes out the earliest; there must be one.
+    /// Removes and returns the earliest entry. The heap must not be empty.
     mutating func removeFirst() -> Entry {
         let first = entries[0]
         let last = entries.removeLast()
@@ -44,14 +44,14 @@ struct EventHeap {
         return first
     }
 
-    /// The work of one of the entries was called off.
+    /// Records that one entry was cancelled, and rebuilds the heap if most entries are cancelled.
     mutating func noteCancelled(_ works: inout EventWorks) {
         cancelledCount += 1
         if entries.count > Self.smallCount, cancelledCount > entries.count / 2 { sweep(&works) }
         passOverCancelled(&works)
     }
 
-    /// Takes out what was called off, as far as it is at the top.
+    /// Removes cancelled entries from the top of the heap.
     mutating func passOverCancelled(_ works: inout EventWorks) {
         while let first = entries.first, works.isCancelled(first.slot) {
             _ = removeFirst()
@@ -70,7 +70,7 @@ struct EventHeap {
         for place in (0..<entries.count / 2).reversed() { sink(entries[place], from: place) }
     }
 
-    /// Puts `entry` at `start` or below, so that everything from there on is a heap.
+    /// Sifts `entry` down from `start` to restore the heap property.
     private mutating func sink(_ entry: Entry, from start: Int) {
         var place = start
         while true {

@@ -1,19 +1,20 @@
 internal import Model
 internal import Ports
 
-/// What is to happen, by time and then by order of scheduling.
+/// The queue of scheduled events, ordered by time and then by scheduling order.
 ///
-/// Nearly all that happens was added within the millisecond before; nearly all that waits are timers, most of which are
-/// disarmed before they are due. So there are two heaps: a small one for what is near, and one for what is far.
+/// Almost every event that runs was scheduled in the previous millisecond. Almost every other queued event is a timer,
+/// and most timers are cancelled before they fire. The queue therefore has a small heap for near events and a second
+/// heap for distant ones.
 struct EventQueue {
-    /// Names what was added, for as long as it has not happened.
+    /// A handle for cancelling a scheduled event. It is valid until the event runs.
     struct Ticket {
         fileprivate let sequence: UInt64
         fileprivate let slot: Int
         fileprivate let isNear: Bool
     }
 
-    /// What comes within this time after the last event is near.
+    /// An event due within this interval after the last executed event goes into the near heap.
     private static let reach = Duration.milliseconds(1)
 
     private var near = EventHeap()
@@ -39,13 +40,13 @@ struct EventQueue {
         return ticket
     }
 
-    /// Does not happen, if it has not yet.
+    /// Cancels the event unless it has already run.
     mutating func cancel(_ ticket: Ticket) {
         guard works.cancel(ticket.slot, sequence: ticket.sequence) else { return }
         if ticket.isNear { near.noteCancelled(&works) } else { far.noteCancelled(&works) }
     }
 
-    /// Takes out the earliest; there must be one.
+    /// Removes and returns the earliest event. The queue must not be empty.
     mutating func removeFirst() -> (at: Instant, work: Work) {
         let isNear = isNearFirst
         let first = isNear ? near.removeFirst() : far.removeFirst()

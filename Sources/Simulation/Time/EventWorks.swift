@@ -1,11 +1,11 @@
 internal import Ports
 
-/// What events do, each in a slot that the next one may take.
+/// A table of reusable slots that hold the closures of scheduled events.
 struct EventWorks {
     private var slots: [(sequence: UInt64, work: Work?)] = []
     private var freeSlots: [Int] = []
 
-    /// - Parameter sequence: tells who has a slot from those that had it before.
+    /// - Parameter sequence: Distinguishes this event from earlier events that used the same slot.
     mutating func add(_ work: Work, sequence: UInt64) -> Int {
         if let free = freeSlots.popLast() {
             slots[free] = (sequence, work)
@@ -15,7 +15,7 @@ struct EventWorks {
         return slots.count - 1
     }
 
-    /// Forgets the work; false if it was done or forgotten before.
+    /// Drops the closure. Returns false if the event has already run or was already cancelled.
     mutating func cancel(_ slot: Int, sequence: UInt64) -> Bool {
         guard slots[slot].sequence == sequence, slots[slot].work != nil else { return false }
         slots[slot].work = nil
@@ -29,7 +29,7 @@ struct EventWorks {
         freeSlots.append(slot)
     }
 
-    /// Takes the work out of its slot; it must not have been cancelled.
+    /// Returns the closure and frees its slot. The event must not have been cancelled.
     mutating func take(_ slot: Int) -> Work {
         guard let work = slots[slot].work else {
             preconditionFailure("what was called off is not at the top")

@@ -1,9 +1,9 @@
 internal import Model
 public import Ports
 
-/// Chance from a seed.
+/// A deterministic source of random numbers, derived from a seed.
 public final class SimulatedEntropy: Entropy, @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
     private var random: PRNG
 
     public init(seed: UInt64) { random = PRNG(seed: seed) }

@@ -1,25 +1,25 @@
 public import Model
 public import Ports
 
-/// A loop without a thread: its turns are events of the world.
+/// An event loop without a thread. Each iteration (turn) is an event in virtual time.
 ///
-/// A turn is what `Loop` says: what has arrived and was posted, then due timers, then the end-of-turn work.
-/// It begins a seeded while after the loop was woken and costs a seeded while, in which the loop is busy, so
-/// the loops of a world interleave as its seed wills. Events hold on to the loop, not weakly: an object that anybody
-/// knows weakly costs more each time that it is named.
+/// A turn follows the order that `Loop` specifies: I/O events and posted work, then expired timers, then end-of-turn
+/// work. A turn starts a random delay after the loop is woken and keeps the loop busy for a random duration, so the
+/// seed determines how loops interleave. Events reference the loop strongly, because a weak reference to an object
+/// makes every retain and release of that object more expensive.
 public final class SimulatedLoop: Loop, @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
-    /// Rounds of end-of-turn work before the loop looks at other things again.
+    /// The maximum number of rounds of end-of-turn work before the loop handles other events again.
     static let endOfTurnRoundsMax = 16
 
     let process: SimulatedProcess
-    /// Tells loops apart in the trace.
+    /// Identifies the loop in the trace.
     let number: UInt64
     private let time: VirtualTime
     private var letters: [Work] = []
     private var due: [TimerID] = []
-    // What a turn is about, apart from what comes in the meantime. Kept, for the room that they have.
+    // The work of the current turn, separate from work that arrives during it. Stored to reuse the arrays' capacity.
     private var openLetters: [Work] = []
     private var openDue: [TimerID] = []
     private var openRound: [Work] = []
@@ -27,8 +27,8 @@ public final class SimulatedLoop: Loop, @unchecked Sendable {
     private var endOfTurn: [Work] = []
     private var isWoken = false
     private var busyUntil = Instant.zero
-    /// Looks at the state after each turn, still on the loop; after the one too in which the process ended: what
-    /// it did before it may have been heard.
+    /// A hook that inspects state on the loop after each turn. It also runs after the turn in which the process ended,
+    /// because other nodes may have observed what the process did earlier in that turn.
     var afterTurn: (() -> Void)?
 
     public init(_ process: SimulatedProcess, number: UInt64) {
@@ -56,7 +56,7 @@ public final class SimulatedLoop: Loop, @unchecked Sendable {
 
     public func post(_ work: @escaping @Sendable () -> Void) { deliver(work) }
 
-    /// An event for this loop. What slow work causes comes that much later.
+    /// Queues an event on this loop, delayed by the time that the calling work has spent blocked (`VirtualTime.lag`).
     func deliver(_ work: @escaping () -> Void) {
         guard process.isAlive else { return }
         guard time.lag > .zero else { return put(work) }

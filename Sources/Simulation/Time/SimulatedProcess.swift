@@ -1,17 +1,18 @@
 internal import Model
 
-/// One life of a process on a host: what it owns ends with it.
+/// One incarnation of a process on a host. Its loops, connections and other resources end with it.
 public final class SimulatedProcess: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
     public let host: String
     let time: VirtualTime
     private let clock: WallClock
     public private(set) var isAlive = true
-    /// Stopped by a signal: nothing of it runs, while the kernel goes on with its sockets.
+    /// True while the process is stopped, as by SIGSTOP. None of its code runs, but the kernel still serves its
+    /// sockets.
     public private(set) var isPaused = false
     private var deferred: [() -> Void] = []
     private var endings: [() -> Void] = []
-    /// Its ends of connections, by number.
+    /// The process's connection endpoints, by connection number.
     private var connections: [UInt64: SimulatedConnection] = [:]
 
     public init(host: String, time: VirtualTime, clock: WallClock = WallClock()) {
@@ -23,7 +24,7 @@ public final class SimulatedProcess: @unchecked Sendable {
 
     var wallTime: Timestamp { clock.time(at: time) }
 
-    /// Whether work of this process may run now; if it is only paused, `later` is called once it goes on.
+    /// Returns whether the process may run work now. If the process is paused, `later` is called when it resumes.
     func mayRun(orLater later: @escaping () -> Void) -> Bool {
         guard isAlive else { return false }
         guard !isPaused else {
@@ -33,7 +34,7 @@ public final class SimulatedProcess: @unchecked Sendable {
         return true
     }
 
-    /// `work` is done when the process ends, whatever ends it.
+    /// Registers `work` to run when the process ends for any reason.
     func atEnd(_ work: @escaping () -> Void) { endings.append(work) }
 
     func opened(_ connection: SimulatedConnection) { connections[connection.number] = connection }

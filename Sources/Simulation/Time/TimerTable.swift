@@ -1,11 +1,10 @@
 internal import Ports
 
-/// The timers of a loop, each in a slot that the next one may take: an id names the slot, and how often it was given
-/// away.
+/// The timers of one loop, stored in reusable slots. A timer id encodes the slot and the slot's generation.
 struct TimerTable {
     struct Timer {
         let work: Work
-        /// None for a timer that never comes.
+        /// The scheduled event, or nil for a timer that never fires.
         var event: EventQueue.Ticket?
     }
 
@@ -25,7 +24,7 @@ struct TimerTable {
         return TimerID(rawValue: UInt64(slots[slot].generation) << 32 | UInt64(slot))
     }
 
-    /// The event that brings a timer; it must not have been removed.
+    /// Sets the event that fires the timer. The timer must not have been removed.
     mutating func set(_ id: TimerID, event: EventQueue.Ticket) {
         slots[Self.slot(of: id)].timer?.event = event
     }
@@ -36,7 +35,7 @@ struct TimerTable {
             && slots[slot].timer != nil
     }
 
-    /// Nil if it was removed before.
+    /// Removes and returns the timer. Returns nil if it was already removed.
     mutating func remove(_ id: TimerID) -> Timer? {
         guard contains(id) else { return nil }
         let slot = Self.slot(of: id)
@@ -45,7 +44,7 @@ struct TimerTable {
         return slots[slot].timer
     }
 
-    /// What will bring them.
+    /// The scheduled events of all timers.
     var events: [EventQueue.Ticket] { slots.compactMap(\.timer?.event) }
 
     private static func slot(of id: TimerID) -> Int { Int(UInt32(truncatingIfNeeded: id.rawValue)) }

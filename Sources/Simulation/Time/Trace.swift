@@ -1,13 +1,13 @@
 internal import Bytes
 internal import Model
 
-/// Everything that happened, as one number: two runs of a seed must end with the same.
+/// A running hash of the simulation's events. Two runs of the same seed must end with the same hash.
 public struct Trace: Hashable, Sendable {
     public private(set) var hash: UInt64 = 0xcbf2_9ce4_8422_2325
     /// Number of events.
     public private(set) var count = 0
 
-    /// Four values rather than any number: an array for each event would cost more than the event.
+    /// Adds an event to the hash. The arity is fixed because allocating an array would cost more than the event itself.
     mutating func note(
         _ kind: Kind, _ a: UInt64, _ b: UInt64 = 0, _ c: UInt64 = 0, _ d: UInt64 = 0,
         at now: Instant
@@ -21,7 +21,7 @@ public struct Trace: Hashable, Sendable {
         mix(d)
     }
 
-    /// FNV-1a over whole words, with a turn so that high bits count.
+    /// FNV-1a over whole words, with an xorshift so that the high bits affect the low bits.
     private mutating func mix(_ value: UInt64) {
         hash = (hash ^ value) &* 0x100_0000_01b3
         hash ^= hash >> 29

@@ -1,16 +1,15 @@
 public import Model
 internal import Ports
 
-/// The time of a simulated world, and all that is still to happen in it.
+/// The virtual clock and event scheduler of a simulation.
 ///
-/// One thread runs one event after the other; between two events time jumps. Events at the same time run in
-/// the order in which they were scheduled, so a seed has one history. `lag` is how long the work that runs
-/// now would have taken already: an inline sync cannot make time pass, but everything that the work causes
-/// afterwards happens that much later.
+/// One thread runs the events sequentially, and the clock jumps from one event to the next. Events with the same time
+/// run in scheduling order, so a seed always produces the same history. Blocking work, such as an inline fsync, cannot
+/// advance the clock. It increases `lag` instead, which delays everything that the work causes afterwards.
 public final class VirtualTime: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
-    /// 1970 of the world's wall clock lies so long before its first instant.
+    /// The wall-clock time at instant zero, in milliseconds since the Unix epoch.
     static let wallClockStart: Int64 = 1_790_000_000_000
 
     public private(set) var now = Instant(nanoseconds: 3_600_000_000_000)
@@ -18,22 +17,23 @@ public final class VirtualTime: @unchecked Sendable {
     private var queue = EventQueue()
     private var processes: [SimulatedProcess] = []
     private var random: PRNG
-    /// The loop or flusher whose work runs.
+    /// The loop or flusher that is currently running work.
     private(set) var current: AnyObject?
-    /// How long the work that runs has taken so far.
+    /// The simulated time that the current work has consumed so far.
     private(set) var lag = Duration.zero
 
-    /// Events of one second beyond which something spins: time then stands still. Ten times what a busy one has.
+    /// The limit on events per virtual second, ten times the rate of a busy second. Exceeding it indicates a busy loop
+    /// and halts the simulation.
     public var eventsPerSecondMax = 200_000
-    /// Events of this world beyond which something goes round and round, if not fast.
+    /// The limit on the total number of events. Exceeding it indicates a slow livelock and halts the simulation.
     public var eventsMax = Int.max
-    /// Nothing happens any more: something spun, or `halt` was called.
+    /// True if no more events run, because an event limit was exceeded or `halt` was called.
     public private(set) var isHalted = false
-    /// Something spun.
+    /// True if `eventsPerSecondMax` or `eventsMax` was exceeded.
     public private(set) var hasSpun = false
     private var second = Instant.zero
     private var eventsOfSecond = 0
-    /// Events of this world so far.
+    /// The number of events run so far.
     public private(set) var eventCount = 0
 
     public init(seed: UInt64) { random = PRNG(seed: seed) }
@@ -42,10 +42,10 @@ public final class VirtualTime: @unchecked Sendable {
         Timestamp(Self.wallClockStart + now.nanoseconds / 1_000_000)
     }
 
-    /// Chance of this world.
+    /// Returns a random number from the simulation's seeded generator.
     func draw(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
 
-    /// A length in `range` of microseconds.
+    /// Returns a random duration within `range`, which is given in microseconds.
     func microseconds(_ range: ClosedRange<Int>) -> Duration { .microseconds(draw(range)) }
 
     @discardableResult
@@ -53,14 +53,14 @@ public final class VirtualTime: @unchecked Sendable {
         queue.add(at: max(instant, now), work)
     }
 
-    /// What was scheduled does not happen, if it has not yet.
+    /// Cancels a scheduled event unless it has already run.
     func cancel(_ ticket: EventQueue.Ticket) { queue.cancel(ticket) }
 
     func schedule(after delay: Duration, _ work: @escaping () -> Void) {
         schedule(at: now + delay, work)
     }
 
-    /// Runs `work` as the work of `owner` and answers how long it took.
+    /// Runs `work` on behalf of `owner` and returns the simulated time that it consumed.
     func run(as owner: AnyObject, _ work: () -> Void) -> Duration {
         precondition(current == nil, "one thing happens at a time")
         current = owner
@@ -73,19 +73,19 @@ public final class VirtualTime: @unchecked Sendable {
         return lag
     }
 
-    /// The work that runs waits for so long.
+    /// Simulates blocking the current work for `length`.
     func spend(_ length: Duration) { if current != nil { lag += length } }
 
-    // MARK: Going on
+    // MARK: Advancing time
 
-    /// Lets `length` pass.
+    /// Advances the clock by `length` and runs the events that become due.
     public func pass(_ length: Duration) {
         let end = now + length
         while !isHalted, let next = queue.first, next <= end { step() }
         if !isHalted { now = max(now, end) }
     }
 
-    /// Goes on until `condition` holds, at most for `limit`; whether it came to hold.
+    /// Runs events until `condition` holds or `limit` elapses. Returns whether the condition holds.
     public func pass(atMost limit: Duration, until condition: () -> Bool) -> Bool {
         let end = now + limit
         while !condition() {
@@ -101,8 +101,7 @@ public final class VirtualTime: @unchecked Sendable {
 
     func began(_ process: SimulatedProcess) { processes.append(process) }
 
-    /// The world is over: its processes end, and what was still to happen is forgotten. What is in it holds on to each
-    /// other through both, and would stay.
+    /// Ends all processes and drops all scheduled events. Both form reference cycles that would otherwise leak.
     func end() {
         isHalted = true
         for process in processes { process.end() }
@@ -110,7 +109,7 @@ public final class VirtualTime: @unchecked Sendable {
         queue = EventQueue()
     }
 
-    /// Nothing happens from here on: whoever waits for something sees it not come.
+    /// Stops running events. Any wait for a condition that does not already hold returns false.
     public func halt() { isHalted = true }
 
     private func step() {

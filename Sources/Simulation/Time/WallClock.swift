@@ -1,16 +1,15 @@
 internal import Model
 
-/// The clock on the wall of a host: it may be wrong, and jumps when somebody sets it. What matters for safety
-/// must not ask it.
+/// The wall clock of a host. It can be skewed and can jump, so no safety property may depend on it.
 public final class WallClock: @unchecked Sendable {
-    // SAFETY: a simulated world lives on one thread.
+    // SAFETY: The whole simulation runs on a single thread.
 
-    /// How far it is ahead of the world's time.
+    /// How far this clock is ahead of the simulation's true time.
     public private(set) var skew = Duration.zero
 
     public init() {}
 
-    /// Somebody sets the clock.
+    /// Steps the clock so that it is `skew` ahead of the true time.
     public func set(aheadBy skew: Duration) { self.skew = skew }
 
     func time(at world: VirtualTime) -> Timestamp {

@@ -1,17 +1,18 @@
-/// The flags a user gave, checked against those a tool has.
+/// A parsed command line, validated against the flags that a tool declares.
 ///
-/// Written as Kafka's tools take them: `--name value`, `--name=value`, `-x value`; `--` ends the flags.
+/// The syntax is that of Kafka's tools: `--name value`, `--name=value` or `-x value`. `--` ends the flags.
 struct Arguments: Sendable {
     private var valuesByName: [String: [String]] = [:]
-    /// Names of all flags that were given, one by one.
+    /// The names of the given flags in command-line order, with one entry per occurrence.
     private(set) var order: [String] = []
-    /// What is not a flag: subcommands.
+    /// The positional arguments, such as subcommands.
     private(set) var positionals: [String] = []
-    /// Older names that were used, with the new one.
+    /// The deprecated flag names on the command line, each with its current name.
     private(set) var outdated: [(old: String, new: String)] = []
 
-    /// - Parameter lastValueCounts: of several values for a flag that takes one; else they are refused.
-    /// - Throws: `usage` for an unknown, gone, valueless or missing flag.
+    /// - Parameter lastValueCounts: If true, the last value wins when a single-valued flag is repeated. If false, the
+    ///   repetition is an error.
+    /// - Throws: `usage` if a flag is unknown, has been removed, lacks its value, or is required but missing.
     init(
         _ words: [String], flags: [Flag], positionalsMax: Int = 0, lastValueCounts: Bool = false
     ) throws(ToolFailure) {
@@ -90,8 +91,8 @@ struct Arguments: Sendable {
         }
     }
 
-    /// One dash does for a whole name, too, and the beginning of a name for the name, as long as no other
-    /// begins so.
+    /// Finds the flag that `word` names. A long name may also follow a single dash, and may be abbreviated to any
+    /// unambiguous prefix.
     private static func find(_ word: String, _ flags: [Flag]) -> Flag? {
         let name = word.drop { $0 == "-" }
         if !word.hasPrefix("--"), name.count == 1 { return flags.first { $0.letter == name.first } }
@@ -113,7 +114,7 @@ struct Arguments: Sendable {
         return Suggestion.line(for: flag.name, among: [flag.name], prefix: "--")
     }
 
-    /// The next word as a value: not a flag, unless it is a negative number.
+    /// Consumes the next word as a flag value. Returns nil if it is a flag. A negative number counts as a value.
     private static func next(_ rest: inout ArraySlice<String>) -> String? {
         guard let word = rest.first else { return nil }
         if word.hasPrefix("-"), word.count > 1, Int64(word) == nil { return nil }
@@ -130,14 +131,14 @@ struct Arguments: Sendable {
     /// True if the command must print a JSON document instead of text.
     var isJSON: Bool { has("json") }
 
-    /// The same as if the flag had not been given.
+    /// Returns a copy of the arguments without the flag `name`.
     func without(_ name: String) -> Arguments {
         var others = self
         others.valuesByName[name] = nil
         return others
     }
 
-    /// The same as if what was given for one flag had been given for another.
+    /// Returns a copy of the arguments in which the values of the flag `name` belong to the flag `other`.
     func renaming(_ name: String, to other: String) -> Arguments {
         guard let values = valuesByName[name] else { return self }
         var others = without(name)
@@ -151,7 +152,7 @@ struct Arguments: Sendable {
     /// All values of the flag.
     func values(_ name: String) -> [String] { valuesByName[name] ?? [] }
 
-    /// The flag's value as a whole number within `range`.
+    /// Parses the flag's value as an integer within `range`. Returns nil if the flag is absent.
     func number(
         _ name: String, in range: ClosedRange<Int64> = .min ... .max
     ) throws(ToolFailure) -> Int64? {
@@ -167,14 +168,15 @@ struct Arguments: Sendable {
         return number
     }
 
-    /// The flag's value as a limit; a negative number is none, as it is for Kafka.
+    /// Parses the flag's value as a limit. Returns nil if the flag is absent or negative. As in Kafka, a negative value
+    /// means unlimited.
     func limit(
         _ name: String, atMost most: Int64 = .max
     ) throws(ToolFailure) -> Int64? {
         try number(name, in: .min...most).flatMap { $0 < 0 ? nil : $0 }
     }
 
-    /// The flag's value, which must be given.
+    /// Returns the flag's value. Throws a usage error if the flag is absent.
     func required(_ name: String) throws(ToolFailure) -> String {
         guard let value = value(name) else {
             throw .usage("Missing required argument \"[\(name)]\"")
@@ -182,12 +184,12 @@ struct Arguments: Sendable {
         return value
     }
 
-    /// Throws if both were given.
+    /// Throws a usage error if both flags were given.
     func exclude(_ a: String, _ b: String) throws(ToolFailure) {
         if has(a), has(b) { throw .usage("Option \"[\(a)]\" can't be used with option \"[\(b)]\"") }
     }
 
-    /// Which one of `names` was given. Throws for none and for several.
+    /// Returns the one flag of `names` that was given. Throws a usage error unless exactly one was given.
     func only(of names: [String]) throws(ToolFailure) -> String {
         let given = names.filter(has)
         let all = names.map { "--\($0)" }.joined(separator: ", ")

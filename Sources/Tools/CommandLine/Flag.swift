@@ -1,29 +1,29 @@
-/// One flag of a tool, as its help shows it.
+/// The declaration of a command-line flag, used for parsing and for the help text.
 struct Flag: Sendable {
     enum Kind: Sendable, Hashable {
-        /// Present or not.
+        /// A Boolean flag that takes no value.
         case onOff
-        /// With one value.
+        /// A flag that takes one value.
         case value(String)
-        /// With a value; may be given several times.
+        /// A flag that takes one value and may be repeated.
         case values(String)
-        /// With a value or without.
+        /// A flag whose value is optional.
         case optional(String)
-        /// With one or more values, up to the next flag.
+        /// A flag that takes all following words, up to the next flag, as values.
         case list(String)
-        /// No longer there; the text says what to use.
+        /// A flag that has been removed. `insteadUse` names its replacement.
         case gone(insteadUse: String)
-        /// Kafka's, for something that this version does not serve.
+        /// A Kafka flag for a feature that this version does not implement.
         case notYet(needs: String)
     }
 
-    /// Without dashes.
+    /// The long name, without leading dashes.
     let name: String
     let kind: Kind
     let help: String
-    /// One letter, with one dash.
+    /// The single-letter short form, which is written with one dash.
     let letter: Character?
-    /// Older names, without dashes, still taken.
+    /// Deprecated names that are still accepted, without leading dashes.
     let aliases: [String]
     let isRequired: Bool
     /// The actions that accept this flag, as they are typed: `--list` or `describe`. Empty if all actions do.
@@ -41,12 +41,12 @@ struct Flag: Sendable {
         self.isRequired = isRequired
     }
 
-    /// A flag without a value.
+    /// Creates a Boolean flag.
     init(_ name: String, _ help: String, letter: Character? = nil, aliases: [String] = []) {
         self.init(name, .onOff, help, letter: letter, aliases: aliases)
     }
 
-    /// Whether each of its values counts.
+    /// True if the flag accepts multiple values.
     var takesSeveral: Bool {
         switch kind {
         case .values, .list: true
@@ -54,7 +54,7 @@ struct Flag: Sendable {
         }
     }
 
-    /// As help shows it: `--topic <String: topic>`.
+    /// The flag's syntax in the help text, such as `--topic <name>`.
     var usage: String {
         let names = letter.map { "-\($0), --\(name)" } ?? "--\(name)"
         switch kind {

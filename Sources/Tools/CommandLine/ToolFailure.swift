@@ -1,18 +1,18 @@
 internal import Client
 
-/// Why a tool ends with an exit code other than 0.
+/// An error that makes a tool exit with a non-zero exit code.
 enum ToolFailure: Error, Sendable {
     /// The command line is invalid. The reason and a pointer to the tool's help go to stderr.
     case usage(String)
-    /// What was asked for did not work: one sentence on stderr.
+    /// The operation failed. The one-sentence message goes to stderr.
     case failed(String)
-    /// Everything has been said already.
+    /// The tool has already reported the failure and only needs to exit with this code.
     case exit(Int32)
 
     init(_ error: ClientError) { self = .failed(error.description) }
 }
 
-/// Runs `body` and words its failure for the user.
+/// Runs `body` and converts a `ClientError` into a `ToolFailure` whose message starts with `prefix`.
 func reporting<R>(
     _ prefix: String = "", _ body: () async throws(ClientError) -> R
 ) async throws(ToolFailure) -> R {

@@ -1,16 +1,17 @@
 internal import Client
 internal import Model
 
-/// Gathers what a cluster tells of itself. A part that cannot be had is left out, or is itself a fact.
+/// The collector of the `ClusterFacts` that `martlet doctor` checks. If a request fails, its data is omitted or the
+/// failure is recorded as a fact.
 struct ClusterExamination: Sendable {
     /// The client for topic metadata and for requests to specific brokers.
     let admin: Admin
     let client: ClientConfiguration
     let host: ToolHost
 
-    /// How long one broker may take for one answer.
+    /// The timeout for probing one broker.
     private static let answerLimit = Duration.seconds(5)
-    /// How long one question may take: a cluster that is sick answers late, or never.
+    /// The timeout of one admin operation. An unhealthy cluster may respond late or not at all.
     static let questionLimit = Duration.seconds(10)
 
     /// Adds details to the result of a `ClusterProbe`. This method sends no request to a broker or a quorum
@@ -42,7 +43,7 @@ struct ClusterExamination: Sendable {
         do { return .success(try await body()) } catch { return .failure(error) }
     }
 
-    /// Asks by a client that is made for this one question.
+    /// Runs one operation on a temporary admin client, and closes the client afterwards.
     private static func asking<R: Sendable>(
         _ client: ClientConfiguration, _ host: ToolHost,
         _ question: (Admin) async throws(ClientError) -> R
@@ -74,7 +75,7 @@ struct ClusterExamination: Sendable {
 
     // MARK: Brokers
 
-    /// Connects to every broker anew, under the address that it advertises.
+    /// Opens a new connection to each broker's advertised address and returns the reachability of each.
     private func reach(
         _ nodes: [NodeDescription], of clusterID: String
     ) async -> [BrokerID: ClusterFacts.Reach] {
@@ -101,7 +102,7 @@ struct ClusterExamination: Sendable {
         }
     }
 
-    /// Asks whoever is at an address, by a client that knows no other.
+    /// Probes the server at `address`, using a client that has no other bootstrap server.
     static func probe(
         _ address: ServerAddress, for broker: BrokerID, _ client: ClientConfiguration,
         _ host: ToolHost
@@ -118,7 +119,7 @@ struct ClusterExamination: Sendable {
     private func numbers(of broker: BrokerID) async -> [String: Int] {
         var numbers: [String: Int] = [:]
         let resource = ConfigResource(.broker, Identifier(node: broker))
-        // Brokers of other versions may not have all of them: what is not told is not judged.
+        // Other broker versions may lack some of these configs. A config that is not returned is not checked.
         guard
             case .success(let described) = await result({ () async throws(ClientError) in
                 try await admin.describeConfigs([resource])
@@ -133,7 +134,8 @@ struct ClusterExamination: Sendable {
 
     // MARK: Topics
 
-    /// Replicas that are being added. Without a controller nobody knows, and that there is none is found elsewhere.
+    /// Returns the replicas that reassignments are adding. The result is empty if no controller is active, which
+    /// another check reports.
     private func arriving() async -> [TopicPartition: Set<BrokerID>] {
         let found = await result { () async throws(ClientError) in
             try await Self.asking(client, host) { admin throws(ClientError) in
@@ -150,7 +152,7 @@ struct ClusterExamination: Sendable {
         let described = try await admin.describeTopics(names)
         var topics: [ClusterFacts.Topic] = []
         for (name, result) in described {
-            // One that was deleted meanwhile is no finding.
+            // Skip a topic that was deleted after it was listed.
             guard case .success(let description) = result else { continue }
             let entries = await self.result { () async throws(ClientError) in
                 try await admin.describeConfigs([ConfigResource(.topic, name)])
@@ -178,7 +180,7 @@ struct ClusterExamination: Sendable {
         let found = await result { () async throws(ClientError) in
             try await admin.listOffsets(led.map { ($0, .maxTimestamp) })
         }
-        // A broker that cannot tell is found by the other checks.
+        // Other checks report a broker that fails this request.
         guard case .success(let listed) = found else { return [] }
         return listed.compactMap { partition, result in
             guard case .success(let offset) = result, offset.timestamp != .none else { return nil }

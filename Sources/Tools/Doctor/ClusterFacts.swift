@@ -1,20 +1,20 @@
 internal import Client
 internal import Model
 
-/// What a running cluster tells of itself, gathered before anything is judged.
+/// A snapshot of a running cluster's state, which is the input of the checks in `Diagnosis`.
 struct ClusterFacts: Sendable {
-    /// What came of connecting to a broker under the address that it advertises.
+    /// The result of connecting to a broker's advertised address.
     enum Reach: Hashable, Sendable {
         case answers
         /// The broker is running, but its advertised address is not reachable from this machine.
         case silent(reason: String)
         /// The connection failed, and nothing indicates that the broker is running.
         case down(reason: String)
-        /// It takes connections, and says nothing.
+        /// The broker accepts connections but does not respond.
         case hangs(reason: String)
         case otherCluster(String)
         case otherNode
-        /// A fenced broker is not asked.
+        /// The broker was not probed, because it is fenced.
         case notAsked
     }
 
@@ -29,7 +29,7 @@ struct ClusterFacts: Sendable {
         let result: Result<[LogDirectoryDescription], ClientError>
     }
 
-    /// Settings of a broker that depend on how many there are.
+    /// The values of `replicaSettings` on one broker. Their valid range depends on the number of brokers.
     struct BrokerNumbers: Sendable {
         let broker: BrokerID
         let settings: [String: Int]
@@ -41,18 +41,18 @@ struct ClusterFacts: Sendable {
     /// Brokers that respond to clients but cannot reach the active controller.
     var isolated: [BrokerID] = []
     var topics: [Topic] = []
-    /// Why the topics are not known.
+    /// The error that prevented listing or describing the topics.
     var topicsFailure: ClientError?
-    /// Replicas that reassignments under way are adding.
+    /// The replicas that ongoing reassignments are adding.
     var arriving: [TopicPartition: Set<BrokerID>] = [:]
     var directories: [Directories] = []
     var numbers: [BrokerNumbers] = []
-    /// The newest time of a record of each partition, as far as it was told.
+    /// The largest record timestamp of each partition for which a broker returned one.
     var newestTimes: [(partition: TopicPartition, time: Timestamp)] = []
-    /// This machine's clock when the quorum and the records were asked.
+    /// The local wall-clock time at which the quorum and the record timestamps were queried.
     var now: Timestamp
 
-    /// Settings that name a number of replicas.
+    /// The broker configs that specify a number of replicas.
     static let replicaSettings = [
         "default.replication.factor", "offsets.topic.replication.factor",
         "transaction.state.log.replication.factor",
@@ -61,7 +61,7 @@ struct ClusterFacts: Sendable {
         "share.coordinator.state.topic.min.isr",
     ]
 
-    /// Brokers that serve.
+    /// The unfenced brokers.
     var serving: [NodeDescription] { cluster.nodes.filter { !$0.isFenced } }
 
     /// Every partition with its topic.

@@ -1,9 +1,9 @@
 internal import Client
 internal import Model
 
-/// What is wrong with partitions, and why. Findings are gathered by cause, not told once for each partition.
+/// The checks of partition health. Findings are grouped by root cause rather than reported per partition.
 extension Diagnosis {
-    /// Partitions named in a finding; the rest is counted.
+    /// The maximum number of partitions that a finding names. Further partitions are only counted.
     private static let namedMax = 5
 
     static func names(_ partitions: [TopicPartition]) -> String {
@@ -24,7 +24,7 @@ extension Diagnosis {
 
     // MARK: Leaderless
 
-    /// Those that could lead are not there. Which ones that are, is the answer.
+    /// Reports offline partitions, grouped by the unavailable brokers that are eligible to lead them.
     static func leaderless(_ facts: ClusterFacts) -> [Finding] {
         let serving = Set(facts.serving.map(\.id))
         var waitingFor: [[BrokerID]: [TopicPartition]] = [:]
@@ -64,14 +64,14 @@ extension Diagnosis {
 
     // MARK: Under-replicated
 
-    /// Why a replica is not in sync.
+    /// The reason why a replica is not in the ISR.
     private enum Absence: Hashable {
         case fenced(BrokerID)
         case unregistered(BrokerID)
         case offlineDirectory(BrokerID)
         case behind(BrokerID)
 
-        /// For a fixed order.
+        /// A sort key that makes the order of findings deterministic.
         var key: (BrokerID, Int) {
             switch self {
             case .fenced(let id): (id, 0)
@@ -100,7 +100,7 @@ extension Diagnosis {
                             : isOffline && failed.contains(replica)
                                 ? .offlineDirectory(replica) : .behind(replica)
                     } ?? .unregistered(replica)
-                // One that is being added is still copying.
+                // A replica that a reassignment is adding is expected to lag.
                 if case .behind = cause, arriving.contains(replica) { continue }
                 causes[cause, default: []].append(place(topic, partition))
             }
@@ -159,12 +159,12 @@ extension Diagnosis {
     // MARK: Replication factors
 
     static func replication(_ facts: ClusterFacts) -> [Finding] {
-        // A broker that is away for a while is no reason to keep fewer replicas.
+        // Count fenced brokers too, because a temporary outage does not justify a lower replication factor.
         let count = facts.cluster.nodes.count
         return tooMany(facts, count) + topicNumbers(facts) + uncleanElections(facts)
     }
 
-    /// Settings that ask for more replicas than there are brokers.
+    /// Reports configs that require more replicas than there are brokers.
     static func tooMany(_ facts: ClusterFacts, _ count: Int) -> [Finding] {
         var found: [String: [(broker: BrokerID, value: Int)]] = [:]
         for numbers in facts.numbers {
@@ -192,7 +192,7 @@ extension Diagnosis {
                 + "martlet leader-election --election-type unclean")
     }
 
-    /// What is wrong with topics.
+    /// Returns one finding that lists `topics`, or no finding if `topics` is empty.
     private static func finding(
         _ topics: [Identifier], _ severity: Finding.Severity, _ check: String, _ what: String,
         _ remedy: String
@@ -237,7 +237,7 @@ extension Diagnosis {
 
     // MARK: Disks
 
-    /// Shares of a file system below which it is nearly full.
+    /// The fractions of free disk space below which the check reports a warning and an error, respectively.
     private static let scarce = 0.10
     private static let nearlyNone = 0.03
 
@@ -245,7 +245,7 @@ extension Diagnosis {
         facts.directories.flatMap { entry -> [Finding] in
             let id = entry.broker.rawValue
             switch entry.result {
-            // That it does not answer is found elsewhere.
+            // Another check reports a broker that does not respond.
             case .failure: return []
             case .success(let directories):
                 return directories.compactMap { disk($0, of: id) }
@@ -267,7 +267,7 @@ extension Diagnosis {
         return scarcity(usable, of: total, at: directory.path, "broker \(id)")
     }
 
-    /// Whether a file system is nearly full.
+    /// Returns a finding if the file system is nearly full.
     static func scarcity(
         _ usable: Int64, of total: Int64, at path: String, _ whose: String
     ) -> Finding? {
@@ -284,7 +284,7 @@ extension Diagnosis {
 }
 
 extension ClusterFacts.Directories {
-    /// Whether one of them is offline.
+    /// True if any of the broker's log directories is offline.
     var hasFailures: Bool {
         guard case .success(let directories) = result else { return false }
         return directories.contains { $0.error != .none }

@@ -1,9 +1,9 @@
 internal import Client
 internal import Model
 
-/// Judges facts: a set of pure checks, each a function from what is known to what is wrong.
+/// The health checks of a running cluster. Each check is a pure function from `ClusterFacts` to findings.
 enum Diagnosis {
-    /// Everything that is wrong with a running cluster, causes before their consequences.
+    /// Runs all checks and returns their findings, with causes before their consequences.
     static func findings(_ facts: ClusterFacts) -> [Finding] {
         let checks = [
             quorumLoss, listeners, isolation, disks, quorum, unknownTopics, leaderless,
@@ -12,7 +12,7 @@ enum Diagnosis {
         return checks.flatMap { $0(facts) }
     }
 
-    /// What was not looked at is no sign of health.
+    /// Reports that the topics could not be examined, so that missing data is not mistaken for a healthy cluster.
     static func unknownTopics(_ facts: ClusterFacts) -> [Finding] {
         guard let failure = facts.topicsFailure else { return [] }
         return [
@@ -26,7 +26,7 @@ enum Diagnosis {
 
     // MARK: Listeners
 
-    /// Brokers that are fenced, or do not answer under the address that they advertise.
+    /// Reports brokers that are fenced or that do not respond at their advertised address.
     static func listeners(_ facts: ClusterFacts) -> [Finding] {
         facts.cluster.nodes.compactMap { node in
             let id = node.id.rawValue
@@ -83,7 +83,7 @@ enum Diagnosis {
 
     // MARK: Quorum
 
-    /// A voter that has not fetched for so long is not there.
+    /// The time without a fetch, in milliseconds, after which a voter is considered unavailable.
     private static let voterPatience: Int64 = 10_000
 
     /// Checks the voters of a quorum that has a leader. `quorumLoss` reports a quorum that has none.
@@ -100,7 +100,7 @@ enum Diagnosis {
             ]
         case .success(let described): quorum = described
         }
-        // Times are the leader's: they are compared with its own.
+        // Fetch times come from the leader's clock, so compare them with each other and not with the local clock.
         let now = quorum.voters.map(\.lastFetch.rawValue).max() ?? -1
         let absent = quorum.voters.filter { voter in
             voter.id != quorum.leaderID && now - voter.lastFetch.rawValue > voterPatience
@@ -148,9 +148,9 @@ enum Diagnosis {
 
     // MARK: Clocks
 
-    /// Clocks may differ by so much without harm.
+    /// The largest clock skew that is not reported.
     private static let skewMax = Duration.seconds(5)
-    /// A record may be dated so far ahead.
+    /// How far in the future a record timestamp may be before it is reported.
     private static let aheadMax = Duration.minutes(1)
 
     static func clocks(_ facts: ClusterFacts) -> [Finding] {
@@ -187,6 +187,6 @@ enum Diagnosis {
 }
 
 extension BrokerID {
-    /// Whether this names nobody.
+    /// True if this is the sentinel ID that means no broker.
     var isNone: Bool { self == .none }
 }

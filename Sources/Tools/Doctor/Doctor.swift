@@ -2,8 +2,8 @@ internal import Client
 internal import Configuration
 internal import Model
 
-/// `martlet doctor`: looks at a running cluster, or at a node's configuration before it starts, for what
-/// people get stuck on. Each finding says what is wrong, how it was seen and what to do.
+/// The `martlet doctor` tool, which checks a running cluster, or a node's configuration before startup, for common
+/// problems. Each finding states the problem, the evidence and the remedy.
 enum Doctor: Tool {
     static let name = "doctor"
     static let summary = "Look for what is wrong with a cluster, or with a node before it starts."

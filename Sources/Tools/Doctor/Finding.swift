@@ -1,11 +1,11 @@
-/// Something that a person should know: what, how it was seen, and what to do.
+/// The result of a health check: a problem, its evidence and its remedy.
 struct Finding: Hashable, Sendable {
     enum Severity: String, Hashable, Sendable, Comparable, CaseIterable {
-        /// Nothing to do now.
+        /// The finding is informational and requires no action.
         case note
-        /// It works, and will not for long or not if one more thing fails.
+        /// The cluster works, but will fail soon or after one more failure.
         case warning
-        /// Something does not work.
+        /// Part of the cluster or node is not working.
         case error
 
         static func < (a: Severity, b: Severity) -> Bool { a.rank < b.rank }
@@ -20,7 +20,7 @@ struct Finding: Hashable, Sendable {
     }
 
     let severity: Severity
-    /// The kind of finding, for scripts.
+    /// The identifier of the check, for use in scripts.
     let check: String
     let what: String
     let evidence: String
@@ -51,10 +51,10 @@ struct Finding: Hashable, Sendable {
     }
 }
 
-/// All findings of one examination, and what was examined.
+/// The findings of one `martlet doctor` run, with a summary of the examined resources.
 struct DoctorReport: Sendable {
     var findings: [Finding]
-    /// Counts of what was looked at, with their names.
+    /// The number of examined resources of each type.
     let examined: [(name: String, count: Int)]
 
     /// For each check, the checks whose findings can be its cause although they are less severe.
@@ -78,7 +78,7 @@ struct DoctorReport: Sendable {
         findings.filter { $0.severity == severity }.count
     }
 
-    /// 0: well, 2: warnings, 3: errors. 1 is for a doctor who could not look.
+    /// 0 if healthy, 2 for warnings and 3 for errors. Exit code 1 means that the tool could not run its checks.
     var exitCode: Int32 {
         switch findings.map(\.severity).max() {
         case nil, .note: ExitCode.success
@@ -87,7 +87,7 @@ struct DoctorReport: Sendable {
         }
     }
 
-    /// What a person reads.
+    /// The report as human-readable text.
     var lines: [String] {
         let seen = examined.map { "\($0.count) \($0.name)" }.joined(separator: ", ")
         let counts = Finding.Severity.allCases.reversed().map { severity in
@@ -97,7 +97,7 @@ struct DoctorReport: Sendable {
             + ["Examined \(seen): \(counts.joined(separator: ", "))."]
     }
 
-    /// What a script reads, on one line.
+    /// The report as a single line of JSON.
     var json: String {
         JSONPiece.object([
             ("examined", .object(examined.map { ($0.name, .number(Int64($0.count))) })),

@@ -1,9 +1,9 @@
 internal import Configuration
 internal import Model
 
-/// Judges a node's configuration by itself: pure checks.
+/// The checks that need only a node's configuration. They perform no I/O.
 enum NodeDiagnosis {
-    /// Numbers of replicas and voters that do not go together.
+    /// Reports an even number of voters, and replica counts that are inconsistent with each other.
     static func numbers(_ node: NodeConfiguration) -> [Finding] {
         var findings: [Finding] = []
         let voters = node.staticVoters.count
@@ -36,7 +36,7 @@ enum NodeDiagnosis {
         return findings
     }
 
-    /// An address of this machine only, where others are expected.
+    /// Reports listeners that advertise a local-only address although remote peers or clients are expected.
     static func advertised(_ node: NodeConfiguration) -> [Finding] {
         let others =
             node.staticVoters.filter { $0.id != node.nodeID }.map(\.address.host)

@@ -6,12 +6,12 @@ internal import Networking
 internal import Platform
 internal import Ports
 
-/// Examines a node's configuration on its machine, as a rule before it starts.
+/// The checks of a node's configuration against the machine that it runs on, normally run before the node starts.
 struct NodeExamination: Sendable {
     let host: ToolHost
     let path: String
 
-    /// How long another node may take to answer.
+    /// The timeout for a response from another node.
     private static let answerLimit = Duration.seconds(1)
 
     func report() async throws(ToolFailure) -> DoctorReport {
@@ -122,7 +122,7 @@ struct NodeExamination: Sendable {
 
     // MARK: Limits
 
-    /// Files and connections that a node of some size needs.
+    /// The recommended minimum file descriptor limit, which covers both files and connections.
     private static let descriptorsWanted = 100_000
 
     private func limits() -> [Finding] {
@@ -148,7 +148,7 @@ struct NodeExamination: Sendable {
 
     // MARK: Addresses
 
-    /// Whether somebody else answers at the node's own ports.
+    /// Reports listener ports that another process is already using.
     private func ports(of node: NodeConfiguration, _ clusterID: String?) async -> [Finding] {
         var findings: [Finding] = []
         for (endpoint, isController) in node.brokerListeners.map({ ($0, false) })
@@ -171,7 +171,8 @@ struct NodeExamination: Sendable {
         return findings
     }
 
-    /// Who answers at an address, if it is not this node. A controller is told by its cluster only.
+    /// Describes the server at the address, or returns nil if there is none or it is this node. A controller is
+    /// identified by its cluster ID only.
     private func stranger(
         at peer: Peer, _ node: NodeConfiguration, _ clusterID: String?
     ) async -> String? {
@@ -204,7 +205,7 @@ struct NodeExamination: Sendable {
         case silent(reason: String)
     }
 
-    /// A listener to ask, by this node's own settings for listeners of that name.
+    /// A listener to probe, with the TLS settings that this node has for the listener of the same name.
     private struct Peer {
         let address: ServerAddress
         let isController: Bool
@@ -217,18 +218,18 @@ struct NodeExamination: Sendable {
             self.address = address
             self.isController = isController
             let isEncrypted = node.securityProtocols[listener]?.isEncrypted == true
-            // What cannot be read is a finding of its own.
+            // A separate check reports TLS settings that cannot be read.
             var tls: TLSSettings?
             if isEncrypted, case .success(let settings) = node.readTLS(of: listener) {
                 tls = settings
-                // The address is this machine's, or as the voters have it.
+                // The address is local or comes from the voter list, so it may not match the certificate.
                 tls?.checksHostNames = false
             }
             self.tls = tls
         }
     }
 
-    /// Whether the keys and certificates of encrypted listeners can be used.
+    /// Reports TLS listeners whose keys or certificates cannot be loaded.
     private func certificates(of node: NodeConfiguration) -> [Finding] {
         node.securityProtocols.filter(\.value.isEncrypted).keys.sorted().compactMap { listener in
             let problem: any Error
@@ -263,7 +264,7 @@ struct NodeExamination: Sendable {
         do {
             try await admin.reach(within: Self.answerLimit)
         } catch {
-            // Who breaks off in the middle of an answer is there too.
+            // A malformed response still proves that a process is listening.
             if case .malformedAnswer = error { return .connected(clusterID: nil) }
             return .silent(reason: error.description)
         }
@@ -274,7 +275,7 @@ struct NodeExamination: Sendable {
         }
     }
 
-    /// Whether the other controllers answer, and are of the cluster that the directories belong to.
+    /// Checks that the other controllers respond and that their cluster ID matches that of the log directories.
     private func quorum(of node: NodeConfiguration, _ clusterID: String?) async -> [Finding] {
         var findings: [Finding] = []
         var silent: [String] = []

@@ -1,19 +1,19 @@
-/// Kafka's MBeans whose figures a node's metrics have. The metrics are named after them by the usual rules, so this
-/// table holds the beans' own names, and what the rules take away: capitals, dashes, and what a meter counts.
+/// The table of Kafka MBeans that have an equivalent node metric. Metric names are derived from MBean names, so the
+/// table keeps the information that the derivation loses: capitalization, dashes and each meter's event type.
 enum BeanCatalogue {
-    /// Which attributes a bean has.
+    /// The metric type of an MBean, which determines its attributes.
     enum Shape: Hashable, Sendable {
-        /// `Value`.
+        /// A gauge with a numeric `Value` attribute.
         case gauge
-        /// `Value`, which is a text: the metric's only label.
+        /// A gauge whose `Value` is a string, taken from the metric's only label.
         case text
-        /// `Max`, of a bean whose other attributes nobody measures.
+        /// An MBean of which only the `Max` attribute is measured.
         case maximum
-        /// `Count` and rates of what is named here.
+        /// A meter with `Count` and rate attributes. The associated value is its `EventType`.
         case meter(String)
-        /// `Count`, `Mean` and percentiles.
+        /// A histogram with `Count`, `Mean` and percentile attributes.
         case histogram
-        /// Both of these, of calls.
+        /// A timer, which has the attributes of both a histogram and a meter of calls.
         case timer
     }
 
@@ -22,7 +22,7 @@ enum BeanCatalogue {
         let type: String
         let name: String
         let shape: Shape
-        /// What the metric is called.
+        /// The Prometheus metric name.
         let metric: String
 
         init(
@@ -44,7 +44,7 @@ enum BeanCatalogue {
         }
     }
 
-    /// As metrics are named: small letters, and underscores for points and dashes.
+    /// Converts text to metric naming: lower case, with underscores for dots and dashes.
     private static func plain(_ text: String) -> String {
         String(text.lowercased().map { ".-".contains($0) ? "_" : $0 })
     }
@@ -54,22 +54,22 @@ enum BeanCatalogue {
         others,
     ].flatMap { $0 }
 
-    /// By the metric's name.
+    /// The rows, keyed by Prometheus metric name.
     static let byMetric: [String: Row] = Dictionary(
         uniqueKeysWithValues: rows.map { ($0.metric, $0) })
 
-    /// Types whose attributes have names of their own, `current-leader`, and what their metrics begin with. Their
-    /// figures need no row each.
+    /// The MBean types with individually named attributes, such as `current-leader`, and the prefix of their metrics.
+    /// These metrics are mapped by prefix and need no rows.
     static let types: [(type: String, prefix: String)] = [
         "raft-metrics", "broker-metadata-metrics", "socket-server-metrics",
         "group-coordinator-metrics", "transaction-coordinator-metrics",
         "share-coordinator-metrics",
     ].map { ($0, "kafka_server_\($0.filter { $0 != "-" })") }
 
-    /// Labels whose names have capitals in Kafka only.
+    /// The label names that are camel case in Kafka's MBean names but lower case in the metrics.
     static let keys = ["acktype": "ackType"]
 
-    /// Beans with nothing but a `Value`.
+    /// The MBeans that have only a `Value` attribute.
     private static let gauges: [Row] = [
         (
             "kafka.controller", "KafkaController",
@@ -120,7 +120,7 @@ enum BeanCatalogue {
         names.map { Row(domain, type, $0, .gauge) }
     }
 
-    /// What is counted, and as what.
+    /// The meters of `BrokerTopicMetrics`, each with its event type.
     private static let topics: KeyValuePairs<String, String> = [
         "MessagesInPerSec": "messages", "BytesInPerSec": "bytes", "BytesOutPerSec": "bytes",
         "ReplicationBytesInPerSec": "bytes", "ReplicationBytesOutPerSec": "bytes",

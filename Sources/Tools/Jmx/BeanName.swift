@@ -1,4 +1,4 @@
-/// The name of an MBean, or a pattern for names, as Java's `ObjectName` writes them: `domain:key=value,…`.
+/// An MBean name or name pattern in the syntax of Java's `ObjectName`: `domain:key=value,…`.
 struct BeanName: Hashable, Sendable, CustomStringConvertible {
     struct Property: Hashable, Sendable {
         let key: String
@@ -6,9 +6,9 @@ struct BeanName: Hashable, Sendable, CustomStringConvertible {
     }
 
     let domain: String
-    /// In the order in which they were given, which means nothing when names are compared.
+    /// The key properties in their original order. Matching ignores the order.
     let properties: [Property]
-    /// A pattern that ends with `*`: there may be other properties.
+    /// True if the pattern's property list contains `*`, which allows additional properties.
     let isOpen: Bool
 
     init(_ domain: String, _ properties: [Property]) {
@@ -17,7 +17,7 @@ struct BeanName: Hashable, Sendable, CustomStringConvertible {
         isOpen = false
     }
 
-    /// What a user writes.
+    /// Parses an object name from the command line.
     init(parsing text: String) throws(ToolFailure) {
         guard let colon = text.firstIndex(of: ":") else { throw Self.malformed(text) }
         var properties: [Property] = []
@@ -46,7 +46,7 @@ struct BeanName: Hashable, Sendable, CustomStringConvertible {
         .usage("'\(text)' is not an object name; write domain:key=value,...")
     }
 
-    /// What stands between commas that are not in quotes.
+    /// Splits `text` at the commas outside quotes.
     private static func parts(_ text: Substring) -> [Substring] {
         var isQuoted = false
         var isEscaped = false
@@ -69,13 +69,14 @@ struct BeanName: Hashable, Sendable, CustomStringConvertible {
 
     // MARK: Patterns
 
-    /// Whether it may stand for several names.
+    /// True if the name contains a wildcard.
     var isPattern: Bool {
         isOpen
             || ([domain] + properties.map(\.value)).contains { $0.contains { "*?".contains($0) } }
     }
 
-    /// Whether `bean` is what this names. Every property must be there, and without the `*` at the end no other.
+    /// Returns true if `bean` matches this name. The bean must have every listed property, and may have others only if
+    /// `isOpen` is set.
     func matches(_ bean: BeanName) -> Bool {
         guard isOpen || properties.count == bean.properties.count,
             Self.matches(bean.domain, domain)
@@ -87,12 +88,12 @@ struct BeanName: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// `*` stands for any text, `?` for one character. Takes no longer than both lengths multiplied.
+    /// Matches a glob in which `*` is any text and `?` is one character. Runs in O(text length × pattern length).
     private static func matches(_ text: String, _ pattern: String) -> Bool {
         let text = Array(text)
         let pattern = Array(pattern)
         var (place, at) = (0, 0)
-        // Where the last star stood, and up to where it has taken text.
+        // The backtracking point: the position of the last `*` and the end of the text that it has consumed.
         var star: (at: Int, taken: Int)?
         while place < text.count {
             if at < pattern.count, pattern[at] == "*" {
@@ -112,7 +113,8 @@ struct BeanName: Hashable, Sendable, CustomStringConvertible {
         return pattern[at...].allSatisfy { $0 == "*" }
     }
 
-    /// A value as Kafka puts it into a name: in quotes, unless it is of letters, digits and a few signs.
+    /// Formats a property value as Kafka does. The value is quoted unless it consists of letters, digits and a few safe
+    /// characters.
     static func value(_ text: String) -> String {
         let isPlain = text.unicodeScalars.allSatisfy { scalar in
             switch scalar {

@@ -1,25 +1,25 @@
 internal import Model
 
-/// A node's metrics as Kafka's MBeans: for each bean its attributes, as Java prints them.
+/// A view of a node's metrics as Kafka's MBeans. Attribute values are formatted as Java prints them.
 struct Beans {
     private(set) var attributes: [BeanName: [String: String]] = [:]
-    /// What has a rate, and how much of it there was.
+    /// The event count of each MBean that has rate attributes.
     private var counts: [BeanName: Double] = [:]
-    /// Sums of what was measured, until their counts make means of them.
+    /// The sum of each summary, kept until its count arrives and the mean can be computed.
     private var sums: [BeanName: Double] = [:]
-    /// Names of summaries whose quantiles were seen: their sums and counts follow.
+    /// The names of the summaries whose quantiles have been parsed. Their `_sum` and `_count` lines come later.
     private var summaries: Set<String> = []
     private let page: MetricsPage
-    /// When the node started, in seconds since 1970.
+    /// The node's start time, in seconds since the Unix epoch.
     private var began: Double?
 
-    /// Attributes that two looks at a node are needed for.
+    /// The rate attributes, with their time windows. Computing them requires at least two scrapes.
     static let movingRates: [(name: String, span: Duration)] = [
         ("OneMinuteRate", .seconds(60)), ("FiveMinuteRate", .seconds(300)),
         ("FifteenMinuteRate", .seconds(900)),
     ]
 
-    /// - Parameter history: learns of this page.
+    /// - Parameter history: The earlier scrapes. This initializer adds the counts of `page` to it.
     init(_ page: MetricsPage, _ history: inout RateHistory) {
         self.page = page
         for line in page.lines { take(line) }
@@ -54,13 +54,13 @@ struct Beans {
         case .meter(let event):
             let count = Double(line.value) ?? 0
             add(count, to: bean, event)
-            // Kafka has one for all topics beside those for each.
+            // Kafka has an aggregate MBean for all topics in addition to the per-topic MBeans.
             if row.type == "BrokerTopicMetrics", !line.labels.isEmpty {
                 add(count, to: Self.bean(row, []), event)
             }
         case .histogram, .timer:
             guard let quantile = line.labels.last, quantile.key == "quantile" else { return }
-            // 0.5 is the 50th, 0.999 the 999th.
+            // Quantile 0.5 becomes `50thPercentile`, and 0.999 becomes `999thPercentile`.
             var digits = String(quantile.value.dropFirst(2))
             if digits.count == 1 { digits += "0" }
             set(
@@ -94,7 +94,8 @@ struct Beans {
         set(bean, "LatencyUnit", "MILLISECONDS")
     }
 
-    /// `kafka_server_raftmetrics_current_leader` is `current-leader`; a text is a label of what has no such end.
+    /// Maps a metric to a named attribute, such as `kafka_server_raftmetrics_current_leader` to `current-leader`.
+    /// String attributes are the labels of the metric that has no suffix.
     private mutating func takeAttribute(_ line: MetricLine, _ type: (type: String, prefix: String))
     {
         let end = line.name.dropFirst(type.prefix.count)
@@ -106,7 +107,7 @@ struct Beans {
             for label in line.labels { set(bean, dashed(label.key), label.value) }
             return
         }
-        // Nothing that is told of a summary is such an attribute.
+        // The quantiles, sum and count of a summary do not map to attributes.
         if line.labels.contains(where: { $0.key == "quantile" }) { summaries.insert(line.name) }
         guard end.first == "_", !summaries.contains(line.name),
             !summaries.contains(where: { line.name == $0 + "_sum" || line.name == $0 + "_count" })
@@ -150,25 +151,25 @@ struct Beans {
     }
 }
 
-/// What was counted when, so that it can be told how much there was within the last minutes.
+/// The event counts of recent scrapes, from which the 1-, 5- and 15-minute rates are computed.
 struct RateHistory {
     private struct Entry {
         let moment: Instant
-        /// By place. Who has a place beyond the end was not there yet.
+        /// The counts, indexed by `places`. An index beyond the end belongs to an MBean that did not exist yet.
         let counts: [Double]
     }
-    /// Where each bean's count is: a large cluster has many, and each look counts them all.
+    /// The index of each MBean in `Entry.counts`. Entries share this map because a large cluster has many MBeans.
     private var places: [BeanName: Int] = [:]
     private var entries: [Entry] = []
-    /// Looks that are remembered.
+    /// The number of retained scrapes.
     var count: Int { entries.count }
 
-    /// Looks that follow each other faster are not all remembered, only the newest.
+    /// The history's resolution. Scrapes at shorter intervals replace the newest entry.
     private static let step = Duration.seconds(5)
     private static let span = Duration.seconds(900)
 
     mutating func add(_ counts: [BeanName: Double], at moment: Instant) {
-        // The newest goes again if the one before it is near enough to stand for it.
+        // Replace the newest entry if the entry before it is less than `step` old.
         if let before = entries.dropLast().last, moment - before.moment < Self.step {
             entries.removeLast()
         }
@@ -182,18 +183,19 @@ struct RateHistory {
             }
         }
         entries.append(Entry(moment: moment, counts: list))
-        // One older than the longest span is needed to span it.
+        // Keep one entry that is older than the longest window, so that the history covers the whole window.
         while entries.count > 2, moment - entries[1].moment >= Self.span { entries.removeFirst() }
     }
 
-    /// Events a second within `span`, or since the first look; nil after that one.
+    /// Returns the events per second over `span`, or since the first scrape if that is more recent. Returns nil if
+    /// there is only one scrape.
     func rate(of bean: BeanName, over span: Duration) -> Double? {
         guard let now = entries.last, let place = places[bean],
             let first = entries.dropLast().last(where: { now.moment - $0.moment >= span })
                 ?? entries.dropLast().first
         else { return nil }
         let seconds = Double((now.moment - first.moment).inNanoseconds) / 1e9
-        // What nobody had counted yet was zero.
+        // An MBean that is missing from the older scrape had a count of zero.
         let before = place < first.counts.count ? first.counts[place] : 0
         return seconds > 0 ? max(0, now.counts[place] - before) / seconds : nil
     }

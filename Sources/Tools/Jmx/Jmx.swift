@@ -2,8 +2,8 @@ internal import Client
 internal import Model
 internal import Platform
 
-/// `kafka-jmx`: figures of a node, again and again. Kafka's are read from its JVM, these from where a node serves its
-/// metrics.
+/// The `kafka-jmx` tool, which prints a node's metrics periodically. Kafka's `JmxTool` reads them over JMX, whereas
+/// this tool scrapes the node's HTTP metrics endpoint.
 enum Jmx: Tool {
     static let name = "jmx"
     static let summary = "Print a node's metrics under Kafka's JMX names."
@@ -42,10 +42,10 @@ enum Jmx: Tool {
     }
 }
 
-/// What is asked of a node's beans, and how it is printed.
+/// A `kafka-jmx` query: the selected MBeans and attributes, the reporting interval and the output format.
 struct BeanReport {
     enum Layout: String {
-        /// A line of names, then one of values for each look.
+        /// A header line, followed by one line of values per scrape.
         case original
         case properties
         case csv
@@ -53,18 +53,18 @@ struct BeanReport {
     }
 
     private let queries: [BeanName]
-    /// Nil: all.
+    /// The attributes to print, or nil for all attributes.
     private let attributes: [String]?
     private let layout: Layout
     private let date: DatePattern?
-    /// Nil: once.
+    /// The reporting interval, or nil to print once.
     private let interval: Duration?
     private let waits: Bool
 
-    /// How long a node, or its objects, may be away at first.
+    /// How long to wait at startup for the node, and for the requested MBeans to appear.
     private static let patience = ToolHost.reachLimit
     private static let retryPause = Duration.milliseconds(100)
-    /// What moving rates begin with.
+    /// The delay between the first two scrapes, from which the initial moving rates are computed.
     private static let firstSpan = Duration.seconds(1)
 
     init(_ arguments: Arguments) throws(ToolFailure) {
@@ -79,12 +79,12 @@ struct BeanReport {
         let length =
             try arguments.number("reporting-interval", in: .min...Int64(Int32.max)) ?? 2_000
         interval = arguments.has("one-time") || length < 0 ? nil : .milliseconds(length)
-        // Nobody knows what a pattern is to wait for.
+        // `--wait` does not apply to patterns, because the set of matching MBeans is unknown.
         waits =
             arguments.has("wait") && !queries.isEmpty && !queries.contains { $0.isPattern }
     }
 
-    /// One column or line.
+    /// One attribute of one MBean, which is printed as a column or a line.
     struct Key: Hashable, CustomStringConvertible {
         let bean: BeanName
         let attribute: String
@@ -127,7 +127,7 @@ struct BeanReport {
 
     // MARK: Reading
 
-    /// The first look is tried again and again: the node may be starting.
+    /// Performs the first scrape. It retries while the node is unreachable, because the node may be starting.
     private func firstPage(_ reader: MetricsReader) async throws(ToolFailure) -> MetricsPage {
         let began = SystemClock.monotonic()
         while true {
@@ -152,7 +152,7 @@ struct BeanReport {
         }
     }
 
-    /// Looks until every object that was named is there.
+    /// Scrapes repeatedly until every requested MBean exists or the timeout expires.
     private func whole(
         _ reader: MetricsReader, _ first: MetricsPage, _ beans: Beans,
         _ history: inout RateHistory
@@ -175,20 +175,20 @@ struct BeanReport {
         }
     }
 
-    // MARK: Choosing
+    // MARK: Selection
 
     private func isWanted(_ bean: BeanName) -> Bool {
         queries.isEmpty || queries.contains { $0.matches(bean) }
     }
 
-    /// Moving rates are there from the second look on.
+    /// Returns true if the output includes a moving rate, which requires a second scrape.
     private func wantsRates(_ beans: Beans) -> Bool {
         let rates = Beans.movingRates.map(\.name)
         if let attributes, !attributes.contains(where: rates.contains) { return false }
         return beans.attributes.contains { $0.value["RateUnit"] != nil && isWanted($0.key) }
     }
 
-    /// What is printed, in the order of names.
+    /// Returns the selected attributes, sorted by name.
     func keys(of beans: Beans) -> [Key] {
         beans.attributes.filter { isWanted($0.key) }.flatMap { bean, values in
             values.keys.filter { attributes?.contains($0) ?? true }.map {
@@ -199,7 +199,7 @@ struct BeanReport {
 
     // MARK: Printing
 
-    /// One look.
+    /// Formats the values of one scrape.
     func lines(_ keys: [Key], _ beans: Beans, _ time: Timestamp) throws(ToolFailure) -> [String] {
         var cells = [("time", date?.render(time) ?? "\(time.rawValue)")]
         for key in keys {

@@ -3,15 +3,15 @@ internal import Client
 internal import Model
 internal import Ports
 
-/// Where a node serves its metrics.
+/// The URL of a node's HTTP metrics endpoint.
 struct MetricsAddress: Hashable, Sendable, CustomStringConvertible {
-    /// Where `http.listener` is unless it is set.
+    /// The metrics URL for the default value of `http.listener`.
     static let standard = "http://localhost:9644/metrics"
 
     let server: ServerAddress
     let path: String
 
-    /// `http://host:port/metrics`; without a path it is that one.
+    /// Parses a URL such as `http://host:port/metrics`. The path defaults to `/metrics`.
     init(_ text: String) throws(ToolFailure) {
         guard !text.hasPrefix("service:jmx:") else {
             throw .failed(
@@ -25,7 +25,7 @@ struct MetricsAddress: Hashable, Sendable, CustomStringConvertible {
         let slash = rest.firstIndex(of: "/") ?? rest.endIndex
         do { server = try ServerAddress(String(rest[..<slash])) } catch { throw ToolFailure(error) }
         let path = rest[slash...]
-        // A line end in it would be another request.
+        // Reject spaces and control characters, because a line break would inject a second HTTP request.
         guard path.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) else {
             throw .usage("'\(text)' is no address of metrics; write \(Self.standard)")
         }
@@ -35,21 +35,21 @@ struct MetricsAddress: Hashable, Sendable, CustomStringConvertible {
     var description: String { "http://\(server)\(path)" }
 }
 
-/// What a node measured, as it was at one moment.
+/// The result of one scrape of a node's metrics.
 struct MetricsPage: Sendable {
     let lines: [MetricLine]
-    /// When the answer was there, by the clocks of this machine.
+    /// The local monotonic time at which the response arrived. `wallTime` is the corresponding wall-clock time.
     let moment: Instant
     let wallTime: Timestamp
 }
 
-/// Reads a node's metrics, by as much of HTTP/1.0 as that needs.
+/// A minimal HTTP/1.0 client that scrapes a node's metrics.
 struct MetricsReader: Sendable {
-    /// Why there is no page.
+    /// The reason why a scrape failed.
     enum Failure: Error, Hashable {
-        /// Nobody answers, or not to the end: that may pass.
+        /// The node did not respond, or the response was truncated. This failure is retriable.
         case unreachable(String)
-        /// There is an answer, and no metrics.
+        /// The server responded, but not with metrics.
         case refused(String)
 
         var reason: String {
@@ -59,15 +59,15 @@ struct MetricsReader: Sendable {
         }
     }
 
-    /// Bytes of an answer: hundreds of thousands of partitions.
+    /// The maximum response size in bytes, which is enough for hundreds of thousands of partitions.
     static let pageMax = 64 << 20
-    /// Bytes before the answer's body.
+    /// The maximum size of the response headers in bytes.
     private static let headMax = 64 << 10
 
     let address: MetricsAddress
     let runtime: ClientRuntime
 
-    /// - Parameter limit: for the whole of it.
+    /// - Parameter limit: The timeout for the whole scrape, including the connection setup.
     func read(within limit: Duration) async throws(Failure) -> MetricsPage {
         let result: Result<MetricsPage, Failure> = await withCheckedContinuation { continuation in
             runtime.loop.post {
@@ -86,7 +86,7 @@ struct MetricsReader: Sendable {
         }
     }
 
-    /// What a whole answer holds: a head, an empty line, and what it says is there.
+    /// Validates the status line and the content length of a complete HTTP response, and returns its body.
     static func body(of answer: [UInt8]) throws(Failure) -> String {
         var end = 0
         while !answer[end...].starts(with: [13, 10, 13, 10]) {
@@ -108,7 +108,7 @@ struct MetricsReader: Sendable {
     }
 }
 
-/// One question, on its loop. The connection's end is the answer's.
+/// One HTTP request, confined to its event loop. The response ends when the connection closes.
 private final class MetricsCall: ConnectionHandler {
     private let address: MetricsAddress
     private let done: (Result<MetricsPage, MetricsReader.Failure>) -> Void
@@ -128,7 +128,7 @@ private final class MetricsCall: ConnectionHandler {
             host: address.server.host, port: address.server.port,
             options: SocketOptions(framing: .none, connectTimeout: limit), on: runtime.loop,
             handler: self)
-        // Keeps this call, too, until it is over.
+        // The timer also keeps this handler alive until the request completes.
         timer = runtime.loop.arm(at: runtime.loop.now + limit) {
             self.timer = nil
             connection.close(discarding: true)

@@ -2,10 +2,10 @@
 struct MetricLine: Hashable, Sendable {
     let name: String
     let labels: [BeanName.Property]
-    /// As it is written.
+    /// The sample value as unparsed text.
     let value: String
 
-    /// Nil for a comment, and for what is no such line.
+    /// Parses one line. Returns nil for a comment or a malformed line.
     init?(_ line: Substring) {
         guard let first = line.first, first != "#" else { return nil }
         guard let end = line.firstIndex(where: { $0 == "{" || $0 == " " }) else { return nil }
@@ -26,7 +26,7 @@ struct MetricLine: Hashable, Sendable {
         self.value = String(value)
     }
 
-    /// `name="value"`, with escapes in the value.
+    /// Consumes one `name="value"` label and unescapes its value.
     private static func label(_ rest: inout Substring) -> BeanName.Property? {
         guard let equals = rest.firstIndex(of: "=") else { return nil }
         let key = String(rest[..<equals])
@@ -45,7 +45,7 @@ struct MetricLine: Hashable, Sendable {
         return nil
     }
 
-    /// All lines of a page that hold a figure.
+    /// Parses all sample lines of a metrics response.
     static func all(in text: String) -> [MetricLine] {
         text.split(separator: "\n").compactMap { MetricLine($0) }
     }

@@ -1,28 +1,28 @@
-/// A line that somebody types, key by key: bytes of a terminal in raw mode in, what to show out.
+/// The line editor of the metadata shell. It consumes bytes from a terminal in raw mode and returns display events.
 struct LineEditor {
     enum Event: Equatable {
-        /// Draw the line anew.
+        /// The line has changed and must be redrawn.
         case changed
-        /// The line is finished.
+        /// The user submitted the line.
         case line(String)
-        /// Tab: more than one thing would fit.
+        /// The user pressed Tab, and several completions match.
         case choices([String])
-        /// Ctrl-C: the line is given up.
+        /// The user discarded the line with Ctrl-C.
         case abandoned
-        /// Ctrl-D on an empty line.
+        /// The user ended the input with Ctrl-D on an empty line.
         case ended
     }
 
-    /// The longest line.
+    /// The maximum line length, in characters.
     static let lengthMax = 4_096
 
     private(set) var text: [Character] = []
-    /// Where the next character goes.
+    /// The insertion point, as an index into `text`.
     private(set) var cursor = 0
     private var history: [String]
-    /// The line of the history that is shown; its count for the one that is typed.
+    /// The index of the displayed history entry. It equals `history.count` while the user edits a new line.
     private var place: Int
-    /// What was typed before the history was looked at.
+    /// The unfinished line, saved while the user browses the history.
     private var draft: [Character] = []
     private var escape: [UInt8] = []
     private var partial: [UInt8] = []
@@ -34,7 +34,7 @@ struct LineEditor {
 
     var line: String { String(text) }
 
-    /// Takes one byte. Nil while a key is not whole yet, or means nothing.
+    /// Processes one input byte. Returns nil if the key sequence is incomplete or has no effect.
     mutating func take(_ byte: UInt8, completing: (String) -> [String]) -> Event? {
         guard escape.isEmpty else { return takeEscape(byte) }
         switch byte {
@@ -59,7 +59,7 @@ struct LineEditor {
         return nil
     }
 
-    /// Keys that a terminal sends as ESC [ letter, ESC O letter, or ESC [ number ~.
+    /// Processes one byte of an escape sequence: `ESC [ letter`, `ESC O letter` or `ESC [ number ~`.
     private mutating func takeEscape(_ byte: UInt8) -> Event? {
         escape.append(byte)
         if escape.count == 2 {
@@ -86,7 +86,7 @@ struct LineEditor {
     private mutating func insert(_ byte: UInt8) -> Event? {
         partial.append(byte)
         guard let added = String(validating: partial, as: UTF8.self) else {
-            // No character has more than four bytes: these are none.
+            // A UTF-8 sequence has at most four bytes, so discard these bytes as invalid.
             if partial.count >= 4 { partial = [] }
             return nil
         }
@@ -159,7 +159,7 @@ struct LineEditor {
 }
 
 extension String {
-    /// What both begin with.
+    /// Returns the longest common prefix of the two strings.
     fileprivate func commonPrefix(with other: String) -> String {
         String(zip(self, other).prefix { $0 == $1 }.map(\.0))
     }

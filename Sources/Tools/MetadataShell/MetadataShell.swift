@@ -6,7 +6,7 @@ internal import Platform
 internal import Ports
 internal import Records
 
-/// `kafka-metadata-shell`: a snapshot of the metadata as a tree of files.
+/// The `kafka-metadata-shell` tool, which presents a metadata snapshot as a file tree.
 enum MetadataShell: Tool {
     static let name = "metadata-shell"
     static let summary = "Browse a metadata snapshot like a file system."
@@ -56,7 +56,7 @@ enum MetadataShell: Tool {
 
     // MARK: Input
 
-    /// Lines of a file or pipe.
+    /// Runs the commands on standard input when it is a file or a pipe.
     private static func read(
         _ session: inout ShellSession, _ output: ToolOutput
     ) throws(Errno) {
@@ -64,7 +64,7 @@ enum MetadataShell: Tool {
         while true {
             let bytes = try StandardStreams.read(atMost: 64 << 10)
             rest += bytes.array
-            // The last line may have no end.
+            // The last line may lack a trailing newline.
             if bytes.count == 0, !rest.isEmpty { rest.append(UInt8(ascii: "\n")) }
             while let end = rest.firstIndex(of: UInt8(ascii: "\n")) {
                 let answer = session.run(String(decoding: rest[..<end], as: UTF8.self))
@@ -76,7 +76,7 @@ enum MetadataShell: Tool {
         }
     }
 
-    /// Keys of a terminal.
+    /// Runs the interactive command loop on a terminal.
     private static func talk(
         _ session: inout ShellSession, _ output: ToolOutput
     ) throws(Errno) {
@@ -88,7 +88,7 @@ enum MetadataShell: Tool {
         }
     }
 
-    /// One line, edited; nil at the end of the input.
+    /// Reads one line with line editing. Returns nil at the end of the input.
     private static func typed(
         _ session: ShellSession, _ output: ToolOutput
     ) throws(Errno) -> String? {
@@ -122,9 +122,9 @@ enum MetadataShell: Tool {
         }
     }
 
-    // MARK: The file
+    // MARK: Snapshot loading
 
-    /// Replays all whole batches of a snapshot or of the metadata log.
+    /// Builds a metadata image by replaying all complete batches of a snapshot or metadata log segment.
     private static func image(
         ofFile path: String, _ host: ToolHost
     ) throws(ToolFailure) -> MetadataImage {

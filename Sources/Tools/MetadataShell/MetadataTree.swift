@@ -3,16 +3,16 @@ internal import Metadata
 internal import Model
 internal import Wire
 
-/// The metadata of a cluster as a tree of files, for people who look for something in it.
+/// A metadata image represented as a file tree, which the metadata shell browses.
 struct MetadataTree: Sendable {
-    /// A directory, or a file if it has a text.
+    /// A tree node: a file if `text` is set, and a directory otherwise.
     struct Node: Sendable {
         var text: String?
         private(set) var children: [String: Node] = [:]
 
         var isDirectory: Bool { text == nil }
 
-        /// Names of what is in it: numbers by value, then words.
+        /// The names of the children. Numeric names come first in numeric order, followed by the others alphabetically.
         var names: [String] {
             children.keys.sorted { a, b in
                 switch (Int64(a), Int64(b)) {
@@ -26,7 +26,7 @@ struct MetadataTree: Sendable {
 
         subscript(name: String) -> Node? { children[name] }
 
-        /// Adds a file, with the directories above it.
+        /// Adds a file and creates its parent directories.
         mutating func add(_ path: ArraySlice<String>, _ text: String) {
             guard let name = path.first else {
                 self.text = text
@@ -44,7 +44,7 @@ struct MetadataTree: Sendable {
 
     private(set) var root = Node()
 
-    /// What is always there, however empty.
+    /// The directories that exist even when they are empty.
     private static let directories = [
         "acls", "clientQuotas", "cluster/brokers", "cluster/controllers", "configs",
         "delegationToken", "features", "producerIds", "scram", "topics/byId", "topics/byName",
@@ -117,7 +117,7 @@ struct MetadataTree: Sendable {
         case .accessControlEntry(let entry):
             add(["acls", "byId", entry.id.description], Self.json(record))
         case .userScramCredential(let credential):
-            // Keys and salts are nobody's business here.
+            // The keys and the salt are secrets and are not shown.
             let mechanism = ScramMechanism(rawValue: credential.mechanism)?.name ?? "UNKNOWN"
             add(
                 ["scram", mechanism, credential.name.text],
@@ -125,7 +125,7 @@ struct MetadataTree: Sendable {
         case .delegationToken(let token):
             add(["delegationToken", "tokens", token.tokenID.text], Self.json(record))
         default:
-            // Nothing else is in a snapshot.
+            // No other record type occurs in a snapshot.
             break
         }
     }
@@ -138,7 +138,7 @@ struct MetadataTree: Sendable {
 
     // MARK: Paths
 
-    /// The words of a path, taken from a directory: `.` and `..` are resolved.
+    /// Resolves `path` against `directory`, including `.` and `..`, and returns the absolute path's components.
     static func resolve(_ path: String, from directory: [String]) -> [String] {
         var found = path.hasPrefix("/") ? [] : directory
         for word in path.split(separator: "/").map(String.init) {
@@ -151,7 +151,7 @@ struct MetadataTree: Sendable {
         return found
     }
 
-    /// What stands at a path; nil if nothing does.
+    /// Returns the node at `path`, or nil if the path does not exist.
     func node(at path: [String]) -> Node? {
         var node = root
         for name in path {
@@ -161,7 +161,7 @@ struct MetadataTree: Sendable {
         return node
     }
 
-    /// All paths that a path with `*` and `?` stands for, in order.
+    /// Expands the wildcards `*` and `?` in `path` and returns the matching paths in sorted order.
     func matches(_ path: [String]) -> [[String]] {
         var found: [(path: [String], node: Node)] = [([], root)]
         for word in path {
@@ -174,7 +174,7 @@ struct MetadataTree: Sendable {
         return found.map(\.path)
     }
 
-    /// Whether a name fits a pattern of `*` and `?`.
+    /// Returns true if `name` matches a glob pattern with `*` and `?`.
     static func fits(_ name: String, _ pattern: String) -> Bool {
         let (name, pattern) = (Array(name), Array(pattern))
         var (n, p) = (0, 0)
@@ -187,7 +187,7 @@ struct MetadataTree: Sendable {
                 n += 1
                 p += 1
             } else if let last = restart {
-                // The last star takes one character more.
+                // Backtrack, and let the last `*` consume one more character.
                 restart = (last.n + 1, last.p)
                 (n, p) = (last.n + 1, last.p + 1)
             } else {

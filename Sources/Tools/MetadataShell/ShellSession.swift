@@ -1,15 +1,15 @@
-/// A session of the metadata shell: a line in, lines out. It knows no terminal.
+/// The command interpreter of the metadata shell. It maps an input line to output lines and performs no I/O.
 struct ShellSession {
     struct Answer: Equatable {
         var lines: [String] = []
-        /// Whether something went wrong.
+        /// True if the command failed.
         var isFailure = false
         var isOver = false
 
         static func failure(_ line: String) -> Answer { Answer(lines: [line], isFailure: true) }
     }
 
-    /// Lines that are remembered.
+    /// The maximum number of history entries.
     static let historyMax = 1_000
 
     private static let manual: [(command: String, usage: String, what: String)] = [
@@ -96,7 +96,7 @@ struct ShellSession {
         return Answer()
     }
 
-    /// Does something with every path that the words stand for.
+    /// Runs `body` on every path that the arguments expand to, and combines the results.
     private func each(
         of words: [String], _ command: String, orHere: Bool = true,
         _ body: ([String]) -> Answer
@@ -153,7 +153,7 @@ struct ShellSession {
 
     // MARK: Completion
 
-    /// What the last word of a line may become, whole lines, in order.
+    /// Returns the sorted tab completions for the last word of `line`, each as a complete line.
     func completions(of line: String) -> [String] {
         let words = line.split(separator: " ", omittingEmptySubsequences: false).map(String.init)
         guard let last = words.last else { return [] }

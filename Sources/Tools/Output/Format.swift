@@ -1,6 +1,6 @@
-/// Numbers and columns as C's printf writes them, which Kafka's tools use.
+/// Number and column formatting that reproduces the `printf` formats of Kafka's tools.
 enum Format {
-    /// `%.<digits>f`
+    /// Formats a number like `%.<digits>f`.
     static func fixed(_ value: Double, _ digits: Int) -> String {
         guard value.isFinite else {
             return value.isNaN ? "NaN" : value < 0 ? "-Infinity" : "Infinity"
@@ -18,7 +18,7 @@ enum Format {
             + String(repeating: "0", count: digits - fraction.count) + fraction
     }
 
-    /// As Java writes a `double`: from ten million on, and below a thousandth, with an exponent.
+    /// Formats a number like Java's `Double.toString`, which uses an exponent from 1e7 upward and below 1e-3.
     static func java(_ value: Double) -> String {
         let size = abs(value)
         guard size.isFinite, size != 0, size >= 1e7 || size < 1e-3 else { return "\(value)" }
@@ -40,12 +40,12 @@ enum Format {
         return "\(value < 0 ? "-" : "")\(digits.prefix(1)).\(rest.isEmpty ? "0" : rest)E\(exponent)"
     }
 
-    /// `%-<width>s`
+    /// Left-aligns text like `%-<width>s`.
     static func left(_ text: String, _ width: Int) -> String {
         text + String(repeating: " ", count: max(0, width - text.count))
     }
 
-    /// Rows of cells, each padded to the widest of its column and followed by a tab.
+    /// Formats a table in which each cell is padded to its column's width and followed by a tab.
     static func tabbed(_ rows: [[String]]) -> [String] {
         let columns = rows.map(\.count).max() ?? 0
         let widths = (0..<columns).map { column in

@@ -1,6 +1,6 @@
-/// A JSON text to be printed: members stand in the order in which they were given.
+/// A JSON value for output. Object members keep their insertion order.
 indirect enum JSONPiece: Sendable {
-    /// Nil is null.
+    /// A string, or `null` if the value is nil.
     case text(String?)
     case number(Int64)
     case real(Double)
@@ -8,12 +8,12 @@ indirect enum JSONPiece: Sendable {
     case list([JSONPiece])
     case object([(name: String, value: JSONPiece)])
 
-    /// On one line, without blanks.
+    /// The value as compact, single-line JSON.
     var rendered: String {
         switch self {
         case .text(let text): text.map(JSONText.quoted) ?? "null"
         case .number(let number): String(number)
-        // JSON has no word for what is no number.
+        // JSON cannot represent NaN or infinity.
         case .real(let number): number.isFinite ? String(number) : "null"
         case .flag(let flag): flag ? "true" : "false"
         case .list(let elements): "[" + elements.map(\.rendered).joined(separator: ",") + "]"

@@ -1,4 +1,4 @@
-/// JSON as the tools print it: members in a certain order, without blanks.
+/// String escaping for the JSON output of the tools.
 enum JSONText {
     static func quoted(_ text: String) -> String {
         var result = "\""

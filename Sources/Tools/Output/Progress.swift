@@ -1,8 +1,7 @@
 internal import Model
 internal import Platform
 
-/// How far long work is: a line that is rewritten on a terminal, plain lines now and then elsewhere, on
-/// standard error.
+/// A progress indicator on standard error. It redraws one line on a terminal and prints periodic lines otherwise.
 struct Progress {
     private let total: Int
     private let what: String
@@ -26,7 +25,7 @@ struct Progress {
 
     mutating func advance(by count: Int) { done += count }
 
-    /// Something went on; `detail` says what. Tells so if it is time to.
+    /// Prints the progress, followed by `detail`, if the reporting interval has elapsed.
     mutating func note(_ detail: String) {
         let now = SystemClock.monotonic()
         guard now - lastLine >= interval else { return }
@@ -40,7 +39,7 @@ struct Progress {
         }
     }
 
-    /// Makes room for other lines.
+    /// Erases the progress line, so that other output can be printed.
     mutating func clear() {
         guard isShown else { return }
         output.errorText("\r\u{1b}[K")
@@ -54,7 +53,7 @@ struct Progress {
             + String(repeating: ".", count: barWidth - filled) + "]"
     }
 
-    /// Counts, rate and time left.
+    /// Formats the completed count, the rate and the estimated remaining time.
     static func line(
         _ done: Int, of total: Int, _ what: String, after elapsed: Duration
     ) -> String {

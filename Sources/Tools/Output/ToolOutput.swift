@@ -2,17 +2,17 @@ internal import Bytes
 internal import Synchronization
 internal import Platform
 
-/// Where a tool's words go: standard output, gathered into large writes, and standard error, at once.
+/// The output streams of a tool. Standard output is buffered, and standard error is unbuffered.
 public final class ToolOutput: Sendable {
     private let pending = Mutex<[UInt8]>([])
     private let sink: @Sendable ([UInt8]) throws(Errno) -> Void
     private let errorSink: @Sendable (String) -> Void
     private let isImmediate: Bool
 
-    /// Bytes gathered before they are written.
+    /// The buffer size in bytes at which standard output is flushed.
     private static let gatherMax = 64 << 10
 
-    /// The streams of this process.
+    /// Returns an output that writes to the standard output and standard error of this process.
     public static func standard() -> ToolOutput {
         ToolOutput(
             isImmediate: StandardStreams.isOutputTerminal,
@@ -20,7 +20,7 @@ public final class ToolOutput: Sendable {
             errorSink: { HostProcess.writeError($0) })
     }
 
-    /// - Parameter isImmediate: whether each line is written at once.
+    /// - Parameter isImmediate: If true, standard output is flushed after every write.
     init(
         isImmediate: Bool, sink: @escaping @Sendable ([UInt8]) throws(Errno) -> Void,
         errorSink: @escaping @Sendable (String) -> Void
@@ -30,13 +30,13 @@ public final class ToolOutput: Sendable {
         self.errorSink = errorSink
     }
 
-    /// A line on standard output.
+    /// Writes a line to standard output.
     func line(_ text: String = "") { write(Array(text.utf8) + [UInt8(ascii: "\n")]) }
 
-    /// Text on standard output, without a line end.
+    /// Writes text to standard output without a newline.
     func text(_ text: String) { write(Array(text.utf8)) }
 
-    /// Bytes on standard output.
+    /// Writes bytes to standard output.
     func write(_ bytes: [UInt8]) {
         let isFull = pending.withLock { pending in
             pending += bytes
@@ -45,10 +45,10 @@ public final class ToolOutput: Sendable {
         if isFull || isImmediate { flush() }
     }
 
-    /// A line on standard error.
+    /// Writes a line to standard error.
     func error(_ text: String) { errorText(text + "\n") }
 
-    /// Text on standard error, without a line end.
+    /// Flushes standard output, then writes text to standard error without a newline.
     func errorText(_ text: String) {
         flush()
         errorSink(text)
@@ -67,7 +67,7 @@ public final class ToolOutput: Sendable {
         do { try sink(Array(lines.map { $0 + "\n" }.joined().utf8)) } catch { diagnostic(lines) }
     }
 
-    /// Writes what was gathered. A reader that has gone ends the tool: nobody wants the rest.
+    /// Flushes standard output. If the write fails because the reader has closed it, the process exits with 141.
     func flush() {
         let bytes = pending.withLock { pending in
             defer { pending.removeAll(keepingCapacity: true) }
@@ -78,12 +78,12 @@ public final class ToolOutput: Sendable {
     }
 }
 
-/// What tools end with.
+/// The exit codes of the tools.
 enum ExitCode {
     static let success: Int32 = 0
     static let failure: Int32 = 1
-    /// As a shell sees a program that SIGPIPE ended.
+    /// The status that a shell reports for a process killed by SIGPIPE.
     static let outputClosed: Int32 = 141
-    /// As a shell sees a program that SIGINT ended.
+    /// The status that a shell reports for a process killed by SIGINT.
     static let interrupted: Int32 = 130
 }

@@ -1,4 +1,4 @@
-/// Scripts with which shells complete the names of tools, their subcommands and flags.
+/// The generator of shell completion scripts for tool names, subcommands and flags.
 enum Completion: String {
     case bash
     case zsh
@@ -16,7 +16,7 @@ enum Completion: String {
         (page.subcommands + page.shownFlags.flatMap(\.words)).joined(separator: " ")
     }
 
-    /// The programs that are completed.
+    /// Returns the command names for which completion is registered.
     private static func programs(_ pages: [ToolPage]) -> String {
         (["martlet"] + pages.flatMap(\.scripts)).joined(separator: " ")
     }

@@ -1,6 +1,6 @@
-/// Manual pages in the language of `man`.
+/// The generator of manual pages in roff format.
 enum ManualPage {
-    /// The page of one tool, `martlet-TOOL(1)`.
+    /// Returns the `martlet-TOOL(1)` page of one tool.
     static func text(_ page: ToolPage) -> String {
         let title = "martlet-\(page.name)"
         var lines = head(title, page.summary)
@@ -20,7 +20,7 @@ enum ManualPage {
         return lines.joined(separator: "\n") + "\n"
     }
 
-    /// The page of the program, `martlet(1)`.
+    /// Returns the `martlet(1)` page, which lists all tools.
     static func overview(_ pages: [ToolPage]) -> String {
         var lines = head("martlet", "Apache Kafka's cluster in one program.")
         lines += [".SH SYNOPSIS", ".B martlet", "TOOL [flags]", ".SH TOOLS"]
@@ -37,7 +37,7 @@ enum ManualPage {
         ]
     }
 
-    /// Text that `man` shows as it is.
+    /// Escapes text so that roff prints it literally.
     static func escaped(_ text: String) -> String {
         let plain = text.replacing("\\", with: "\\e").replacing("-", with: "\\-")
         return plain.hasPrefix(".") || plain.hasPrefix("'") ? "\\&" + plain : plain

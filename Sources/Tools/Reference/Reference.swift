@@ -1,4 +1,5 @@
-/// `martlet reference`: what is made of the tools' tables, for `make install` and the documentation.
+/// The `martlet reference` tool, which generates completions, manual pages and script names from the tool declarations,
+/// for `make install` and the documentation.
 enum Reference: Tool {
     static let name = "reference"
     static let summary = "Generate shell completions, manual pages or the list of script names."
@@ -33,23 +34,23 @@ enum Reference: Tool {
         return ExitCode.success
     }
 
-    /// The scripts of Kafka that this program can be called as.
+    /// The Kafka script names under which this executable can be invoked.
     static var names: [String] { Tools.scripts }
 }
 
-/// What there is to know about a tool from outside.
+/// The description of a tool's command line, from which completions and manual pages are generated.
 struct ToolPage: Sendable {
     let name: String
     let summary: String
     let synopsis: String
     let flags: [Flag]
-    /// Names of Kafka's scripts, empty for a tool that Kafka does not have.
+    /// The names of Kafka's scripts for the tool. Empty if Kafka has no such tool.
     let scripts: [String]
 
-    /// Flags that are still there.
+    /// The flags, excluding removed and unimplemented ones.
     var shownFlags: [Flag] { flags.filter { !$0.isGone } }
 
-    /// Words that may stand for the subcommand, as the synopsis lists them: `(a | b X | c)`.
+    /// The subcommand names, parsed from a synopsis such as `(a | b X | c)`.
     var subcommands: [String] {
         guard let open = synopsis.firstIndex(of: "("), let close = synopsis.firstIndex(of: ")")
         else { return [] }
@@ -60,7 +61,7 @@ struct ToolPage: Sendable {
 }
 
 extension Flag {
-    /// Whether it only tells why it is not there.
+    /// True if the flag is removed or unimplemented, and is declared only to produce an explanatory error.
     var isGone: Bool {
         switch kind {
         case .gone, .notYet: true
@@ -68,15 +69,15 @@ extension Flag {
         }
     }
 
-    /// As they are typed.
+    /// The long and short spellings of the flag, including dashes.
     var words: [String] { ["--\(name)"] + (letter.map { ["-\($0)"] } ?? []) }
 
-    /// What help says.
+    /// The flag's description in the help text.
     var explanation: String { (isRequired ? "Required. " : "") + help }
 }
 
 extension Tools {
-    /// All tools.
+    /// The descriptions of all tools.
     static var pages: [ToolPage] {
         all.map { tool in
             ToolPage(

@@ -3,7 +3,7 @@ internal import Configuration
 internal import Model
 internal import Platform
 
-/// `kafka-console-share-consumer`: prints records of a topic that a share group lends.
+/// The `kafka-console-share-consumer` tool, which consumes a topic in a share group and prints the records.
 enum ConsoleShareConsumer: Tool {
     static let name = "console-share-consumer"
     static let summary = "Consume records in a share group and print them."
@@ -52,7 +52,7 @@ enum ConsoleShareConsumer: Tool {
         let properties = try host.clientProperties(arguments)
         var settings = try ShareConfiguration.named("group", else: name, arguments, properties)
         settings.acknowledgementMode = .explicit
-        // Its time limit is for records, not for the cluster.
+        // In this tool, `--timeout-ms` limits the wait for records, not the wait for the cluster.
         let asked = arguments.without("timeout-ms")
         let client = try host.clientConfiguration(asked, named: name)
         let admin = try await host.admin(asked)
@@ -64,7 +64,7 @@ enum ConsoleShareConsumer: Tool {
         Interruption.whenOutputCloses { Task { await consumer.close() } }
         let failure = await printer.run(
             consumer, topic, patience: patience.map { .milliseconds($0) })
-        // Who has interrupted has asked for it already; the second one waits for the first.
+        // The signal handler may already have called `close()`. A second call waits for the first.
         await consumer.close()
         host.output.error("Processed a total of \(printer.count) messages")
         if Interruption.hasCome { return ExitCode.interrupted }
@@ -73,7 +73,7 @@ enum ConsoleShareConsumer: Tool {
     }
 }
 
-/// Prints what comes until it is enough, and says what is to become of each record.
+/// The poll loop of the console share consumer, which prints and acknowledges records up to a limit.
 private struct SharePrinter {
     let format: RecordFormat
     let type: AcknowledgeType
@@ -93,8 +93,8 @@ private struct SharePrinter {
         self.output = output
     }
 
-    /// Until the limit is reached, nothing comes for `patience`, or the user ends it. Answers with what ended it
-    /// early.
+    /// Prints records until the limit is reached, no record arrives within the timeout `patience`, or the user
+    /// interrupts the tool. Returns an error message if a failure ended the loop.
     mutating func run(
         _ consumer: ShareConsumer, _ topic: Identifier, patience: Duration?
     ) async -> String? {
@@ -119,7 +119,8 @@ private struct SharePrinter {
         }
     }
 
-    /// What is to become of the records that were printed; behind the first fault only those who reject faults go on.
+    /// Prints records and returns their acknowledgements and any formatting error. Printing continues after an error
+    /// only if `rejectsFaults` is set.
     private mutating func print(
         _ records: [ShareRecord]
     ) -> (said: [(record: ShareRecord, type: AcknowledgeType)], fault: String?) {

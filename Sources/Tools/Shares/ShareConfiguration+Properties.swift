@@ -3,7 +3,7 @@ internal import Configuration
 internal import Model
 
 extension ShareConfiguration {
-    /// Takes over the consumer properties that are known.
+    /// Applies the supported share consumer properties.
     mutating func apply(_ properties: Properties) throws(ToolFailure) {
         for key in properties.keys {
             guard let value = properties[key] else { continue }
@@ -38,7 +38,8 @@ extension ShareConfiguration {
         try ConsumerConfiguration.number(key, value)
     }
 
-    /// What the flags of a tool say: its group is the one named, which must be the same wherever it is.
+    /// Builds the configuration from a tool's arguments and properties. Throws if the flag and `group.id` name
+    /// different groups.
     static func named(
         _ flag: String, else defaultID: String, _ arguments: Arguments, _ properties: Properties
     ) throws(ToolFailure) -> ShareConfiguration {

@@ -5,7 +5,7 @@ internal import Model
 internal import Platform
 internal import Synchronization
 
-/// `kafka-share-consumer-perf-test`: members of a share group read as fast as records come.
+/// The `kafka-share-consumer-perf-test` tool, which measures the throughput of a share group's members.
 enum ShareConsumerPerfTest: Tool {
     static let name = "share-consumer-perf-test"
     static let summary = "Measure share consumer throughput."
@@ -30,7 +30,7 @@ enum ShareConsumerPerfTest: Tool {
             "How times are written: yyyy-MM-dd HH:mm:ss:SSS if not given."),
     ]
 
-    /// Members of one process; each has a thread of its own.
+    /// The maximum value of `--threads`. Each member runs on its own thread.
     private static let threadsMax: Int64 = 256
 
     static func run(
@@ -73,7 +73,7 @@ enum ShareConsumerPerfTest: Tool {
     }
 }
 
-/// One run of the share consumer test, and its lines.
+/// One run of the share consumer performance test, which consumes the records and prints the statistics.
 struct ShareRun: Sendable {
     struct Member: Sendable {
         let number: Int
@@ -81,7 +81,7 @@ struct ShareRun: Sendable {
         let consumer: ShareConsumer
     }
 
-    /// What was read.
+    /// The number of records and bytes consumed.
     struct Count: Hashable, Sendable {
         var records: Int64 = 0
         var bytes: Int64 = 0
@@ -104,7 +104,7 @@ struct ShareRun: Sendable {
         let records = Atomic<Int64>(0)
     }
 
-    /// How long one read waits, so that members notice that the others have read enough.
+    /// The poll timeout. It is short so that a member notices when the group has reached the record count.
     private static let pollLength = Duration.milliseconds(100)
 
     init(
@@ -120,7 +120,7 @@ struct ShareRun: Sendable {
         self.output = output
     }
 
-    /// Lets all members read until there is enough, or nothing comes.
+    /// Runs all members until they have consumed `wanted` records in total or no record arrives within the timeout.
     func read(_ members: [Member], showsMembers: Bool) async throws(ToolFailure) {
         let begin = SystemClock.wall()
         let results = await withTaskGroup(of: (Int, Result<Count, ClientError>).self) { group in
@@ -199,7 +199,7 @@ struct ShareRun: Sendable {
         return count
     }
 
-    /// Times, what was read in all, and how fast in the window.
+    /// Formats a statistics line with the start and end times, the totals, and the rates within the window.
     static func line(
         _ total: Count, _ window: Count, from begin: Timestamp, to end: Timestamp,
         _ date: DatePattern? = nil

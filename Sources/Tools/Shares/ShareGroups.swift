@@ -1,7 +1,7 @@
 internal import Client
 internal import Model
 
-/// `kafka-share-groups`: share groups, their members and how far they are.
+/// The `kafka-share-groups` tool, which lists, describes and deletes share groups and manages their offsets.
 enum ShareGroups: Tool {
     static let name = "share-groups"
     static let summary = "List, describe or delete share groups; reset offsets."
@@ -37,7 +37,7 @@ enum ShareGroups: Tool {
     ) async throws(ToolFailure) -> Int32 {
         let action = try arguments.only(of: actions)
         try check(arguments, action)
-        // What cannot be is told before anybody is asked.
+        // Validate the arguments before connecting to the cluster.
         let resetter =
             action == "reset-offsets" ? try ShareOffsetResetter(arguments, host) : nil
         let states = action == "list" ? try states(arguments) : []

@@ -1,7 +1,8 @@
 internal import Client
 internal import Model
 
-/// `kafka-share-groups --reset-offsets`: sets where a group without members goes on, or shows where it would.
+/// The `--reset-offsets` action of `kafka-share-groups`. It sets the start offsets of an empty group, or prints them in
+/// a dry run.
 struct ShareOffsetResetter {
     static let flags = [
         Flag("topic", .values("topic[:0,1]"), "A topic, optionally with partitions. Repeatable."),
@@ -85,7 +86,8 @@ struct ShareOffsetResetter {
         return ExitCode.success
     }
 
-    /// Where the group stands, if nobody reads for it. One that is not there is made by setting its offsets.
+    /// Returns the group's start offsets, and throws if the group has members. An unknown group has no offsets, and the
+    /// reset creates it.
     private func current(
         _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: CommittedOffset] {

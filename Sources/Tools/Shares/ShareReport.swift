@@ -1,14 +1,14 @@
 internal import Client
 internal import Model
 
-/// The tables of `kafka-share-groups`, as Kafka prints them. The last column of each is not padded.
+/// The output tables of `kafka-share-groups`, in Kafka's format. The last column of each table is not padded.
 enum ShareReport {
-    /// What is said about a group without members, on standard error.
+    /// Returns the stderr notice for a group without members, and nil for any other group.
     static func notice(of group: GroupDescription) -> String? {
         group.state == "Empty" ? "\nShare group '\(group.id)' has no active members." : nil
     }
 
-    /// Where the group stands.
+    /// Formats the start offset and lag of each partition.
     static func offsets(
         _ group: Identifier, _ offsets: [TopicPartition: ShareOffset], verbose: Bool
     ) -> [String] {
@@ -34,7 +34,7 @@ enum ShareReport {
         return GroupReport.table([header] + rows, widths: widths)
     }
 
-    /// The group's own line.
+    /// Formats the table of `--describe --state`.
     static func state(_ group: GroupDescription, verbose: Bool) -> [String] {
         let node = group.coordinator
         let coordinator = "\(node.address.host):\(node.address.port)  (\(node.id.rawValue))"
@@ -77,7 +77,7 @@ enum ShareReport {
         return GroupReport.table([header + ["ASSIGNMENT"]] + rows, widths: widths)
     }
 
-    /// What `--reset-offsets` sets, or would.
+    /// Formats the new offsets of `--reset-offsets`, for both an execution and a dry run.
     static func reset(_ group: Identifier, _ offsets: [TopicPartition: Offset]) -> [String] {
         let sorted = offsets.sorted { $0.key < $1.key }
         let rows = sorted.map { partition, offset in
@@ -91,7 +91,7 @@ enum ShareReport {
             ])
     }
 
-    /// What came of deleting offsets.
+    /// Formats the per-topic results of `--delete-offsets`.
     static func deleted(_ results: [(topic: Identifier, failure: ClientError?)]) -> [String] {
         let rows = results.map { result in
             [result.topic.text, result.failure.map { "Error: \($0.description)" } ?? "Successful"]

@@ -1,8 +1,8 @@
 internal import Client
 internal import Model
 
-/// `kafka-streams-application-reset`: lets an application of Kafka Streams read its input anew. Sets what its group has
-/// committed, and deletes the topics that Kafka Streams made for it.
+/// The `kafka-streams-application-reset` tool, which makes a Kafka Streams application reprocess its input (Kafka's
+/// `StreamsResetter`). It resets the group's committed offsets and deletes the application's internal topics.
 enum StreamsApplicationReset: Tool {
     static let name = "streams-application-reset"
     static let summary = "Reset a Kafka Streams application so that it reprocesses its input."
@@ -34,7 +34,7 @@ enum StreamsApplicationReset: Tool {
         let topics = try await reporting("ERROR: ") { () async throws(ClientError) in
             try await admin.listTopics()
         }
-        // Before anything is changed: a name that is wrong here may be wrong elsewhere.
+        // Validate `--internal-topics` before changing anything, because one wrong name suggests other mistakes.
         let internalTopics = topics.map(\.name).filter { plan.isInternal($0, of: group) }
         guard plan.internalTopics.allSatisfy(internalTopics.contains) else {
             throw .failed(
@@ -55,7 +55,8 @@ enum StreamsApplicationReset: Tool {
         return code
     }
 
-    /// Members that are left would go on where they are.
+    /// Throws if the group has members, or removes them with `--force`. Active members would ignore the reset and
+    /// continue from their current positions.
     private static func emptyGroup(
         _ id: Identifier, _ arguments: Arguments, _ admin: Admin, _ host: ToolHost
     ) async throws(ToolFailure) {
@@ -84,7 +85,7 @@ enum StreamsApplicationReset: Tool {
             try await admin.removeMembers(names, from: id, reason: "the application is reset")
         }
         for result in results {
-            // Who has left meanwhile need not be removed.
+            // `UNKNOWN_MEMBER_ID` means that the member has already left.
             guard let failure = result.failure, failure != .refused(.unknownMemberId, message: nil)
             else { continue }
             throw .failed("ERROR: \(failure.description)")
@@ -113,11 +114,11 @@ enum StreamsApplicationReset: Tool {
     }
 }
 
-/// Which topics a reset is about.
+/// The topics that an application reset affects.
 struct StreamsResetPlan: Hashable {
     let inputTopics: [Identifier]
     let intermediateTopics: [Identifier]
-    /// The only ones to delete; empty: all that Kafka Streams made.
+    /// The internal topics to delete. If empty, all internal topics of the application are deleted.
     let internalTopics: [Identifier]
     let isDry: Bool
 
@@ -134,11 +135,11 @@ struct StreamsResetPlan: Hashable {
             .filter { seen.insert($0).inserted }
     }
 
-    /// As Java prints a list.
+    /// Formats names like Java's `List.toString`.
     static func list(_ names: [Identifier]) -> String { "[\(names.joined(separator: ", "))]" }
 
-    /// Whether Kafka Streams made the topic for this application, by its name. What the user named as input may
-    /// be called so by chance.
+    /// Returns true if the name identifies an internal topic of the application. Input and intermediate topics are
+    /// excluded, because their names may match by coincidence.
     func isInternal(_ topic: Identifier, of application: Identifier) -> Bool {
         guard topic.hasPrefix("\(application)-") else { return false }
         return !inputTopics.contains(topic) && !intermediateTopics.contains(topic)

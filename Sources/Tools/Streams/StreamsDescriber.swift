@@ -1,7 +1,7 @@
 internal import Client
 internal import Model
 
-/// `kafka-streams-groups --describe`.
+/// The `--describe` action of `kafka-streams-groups`.
 struct StreamsDescriber {
     private let arguments: Arguments
 
@@ -60,7 +60,7 @@ struct StreamsDescriber {
         return rows.isEmpty ? [] : StreamsReport.offsets(group.id, rows, verbose: verbose)
     }
 
-    /// What members read, and what was committed in the application's input.
+    /// Returns a row for each partition of an active task, and for each source topic partition with a committed offset.
     private func rows(
         of group: StreamsGroupDescription, _ admin: Admin
     ) async throws(ToolFailure) -> [StreamsReport.OffsetRow] {
@@ -81,7 +81,7 @@ struct StreamsDescriber {
 }
 
 extension Admin {
-    /// What a streams group has committed in topics that its application has not made itself.
+    /// Returns a streams group's committed offsets for its source topics, excluding internal topics.
     func listStreamsInputOffsets(
         _ group: Identifier
     ) async throws(ClientError) -> [TopicPartition: CommittedOffset] {

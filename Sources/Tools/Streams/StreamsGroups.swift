@@ -1,7 +1,7 @@
 internal import Client
 internal import Model
 
-/// `kafka-streams-groups`: groups of applications of Kafka Streams, their members' tasks and how far they are
+/// The `kafka-streams-groups` tool, which lists, describes and deletes streams groups and manages their offsets
 /// (KIP-1071).
 enum StreamsGroups: Tool {
     static let name = "streams-groups"
@@ -50,7 +50,7 @@ enum StreamsGroups: Tool {
     ) async throws(ToolFailure) -> Int32 {
         let action = try arguments.only(of: actions)
         try check(arguments, action)
-        // What cannot be is told before anybody is asked.
+        // Validate the arguments before connecting to the cluster.
         let resetter = action == "reset-offsets" ? try resetter(arguments, host) : nil
         let states = action == "list" ? try states(arguments) : []
         let admin = try await host.admin(arguments, limit: try arguments.groupTimeout())
@@ -117,7 +117,7 @@ enum StreamsGroups: Tool {
             "state", ["NotReady", "Assigning", "Reconciling", "Stable", "Empty", "Dead"], arguments)
     }
 
-    /// Who sets offsets calls what is read topics.
+    /// Creates the `OffsetResetter`, renaming `--input-topic` and `--all-input-topics` to the flags that it expects.
     private static func resetter(
         _ arguments: Arguments, _ host: ToolHost
     ) throws(ToolFailure) -> OffsetResetter {
@@ -162,7 +162,7 @@ enum StreamsGroups: Tool {
         let names = arguments.has("all-groups") ? known.map(\.id) : arguments.identifiers("group")
         let deletion = GroupDeletion(kind: "streams", host: host)
         let (doomed, refused) = deletion.sorted(names, known: known)
-        // The groups take the knowledge of their topics with them.
+        // Look up the internal topics first, because a deleted group no longer has a topology that lists them.
         var topics: [(group: Identifier, topics: [Identifier])] = []
         if arguments.has("delete-all-internal-topics") {
             let internalTopics = StreamsTopics(host: host)
@@ -192,7 +192,7 @@ enum StreamsGroups: Tool {
     }
 }
 
-/// Groups of Kafka Streams, whose offsets are reset.
+/// The offset reset operations for streams groups.
 struct StreamsOffsetOwners: OffsetOwners {
     let arguments: Arguments
     let host: ToolHost
@@ -206,7 +206,8 @@ struct StreamsOffsetOwners: OffsetOwners {
         try await admin.describeStreamsGroup(group).state
     }
 
-    /// Topics of the application's own are read on, unless the user names them.
+    /// With `--all-input-topics`, returns only the offsets of source topics. Internal topics are reset only if the user
+    /// names them.
     func committed(
         by group: Identifier, _ admin: Admin
     ) async throws(ClientError) -> [TopicPartition: CommittedOffset] {
@@ -231,7 +232,7 @@ struct StreamsOffsetOwners: OffsetOwners {
         guard !arguments.has("delete-all-internal-topics") else {
             return await topics.delete(all, of: group, admin)
         }
-        // What a user names may be a user's topic.
+        // A topic that the user names may not be an internal topic, and must then not be deleted.
         for topic in named where !all.contains(topic) { topics.tellForeign(topic, of: group) }
         let mine = named.filter(all.contains)
         return await topics.delete(mine, of: group, admin) && mine.count == named.count

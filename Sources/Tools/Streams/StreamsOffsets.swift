@@ -1,7 +1,7 @@
 internal import Client
 internal import Model
 
-/// Where the group of an application goes on: the part of `kafka-streams-application-reset` that sets offsets.
+/// The part of `kafka-streams-application-reset` that resets the committed offsets of the application's group.
 struct StreamsOffsets {
     static let flags = [
         Flag("to-earliest", "To the oldest record: the default."),
@@ -18,7 +18,7 @@ struct StreamsOffsets {
     let plan: StreamsResetPlan
     let host: ToolHost
 
-    /// What the flags ask for.
+    /// Returns the reset strategy that the flags select. The default is the earliest offset.
     static func method(_ arguments: Arguments) throws(ToolFailure) -> OffsetResetter.Method {
         let given = flags.map(\.name).filter(arguments.has)
         if given.count > 1 { try arguments.exclude(given[0], given[1]) }
@@ -26,8 +26,8 @@ struct StreamsOffsets {
         return try OffsetResetter.method(flag, arguments)
     }
 
-    /// Sets the offsets of input topics as asked, and of intermediate ones to their ends. Topics that are not there
-    /// are told, and make the answer a failure.
+    /// Resets input topics with the selected strategy, and intermediate topics to their end offsets. Unknown topics are
+    /// reported and result in a failure exit code.
     func reset(
         among known: [TopicDescription], _ admin: Admin
     ) async throws(ToolFailure) -> Int32 {
@@ -123,7 +123,7 @@ struct StreamsOffsets {
         _ partitions: [TopicPartition], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
         switch method {
-        // A group that goes on where it stands is not reset.
+        // This tool has no `--to-current` flag, because keeping the current offsets is not a reset.
         case .earliest, .current:
             return try await OffsetResetter.listed(partitions, .earliest, admin)
         case .latest: return try await OffsetResetter.listed(partitions, .latest, admin)
@@ -150,7 +150,7 @@ struct StreamsOffsets {
         }
     }
 
-    /// The first record of a time; the end where none is that young.
+    /// Returns each partition's first offset at or after `time`, or its end offset if there is no such record.
     private func at(
         _ time: Timestamp, _ partitions: [TopicPartition], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
@@ -166,7 +166,7 @@ struct StreamsOffsets {
         return found
     }
 
-    /// Offsets beyond an end of the log become that end.
+    /// Clamps each offset to the range between the partition's earliest and latest offsets.
     private func within(
         _ offsets: [(partition: TopicPartition, offset: Offset)], _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
@@ -186,7 +186,7 @@ struct StreamsOffsets {
         return kept
     }
 
-    /// The offsets that lines of a file name, which must be for just these partitions.
+    /// Parses the CSV of `--from-file`. Throws unless it lists exactly the given partitions.
     static func plan(
         _ text: String, for partitions: [TopicPartition]
     ) throws(ToolFailure) -> [(partition: TopicPartition, offset: Offset)] {

@@ -1,20 +1,20 @@
 internal import Client
 internal import Model
 
-/// The tables of `kafka-streams-groups`, as Kafka prints them.
+/// The output tables of `kafka-streams-groups`, in Kafka's format.
 enum StreamsReport {
-    /// Where a group stands in one partition.
+    /// A group's committed offset in one partition, with the partition's start and end offsets.
     struct OffsetRow: Hashable {
         let partition: TopicPartition
         let committed: CommittedOffset?
-        /// Nil where no leader tells.
+        /// The log start offset, or nil if the partition's leader did not return it.
         let start: Offset?
         let end: Offset?
 
-        /// Records that are not processed: all that are there if nothing is committed.
+        /// The number of unprocessed records. Without a committed offset, every record in the partition counts.
         var lag: Int64? {
             guard let end, let place = committed?.offset ?? start else { return nil }
-            // Whoever commits may say any number.
+            // A client can commit any offset, including a negative one.
             return end - max(place, .zero)
         }
     }
@@ -30,7 +30,7 @@ enum StreamsReport {
         ]
         if verbose {
             header += ["CURRENT-OFFSET", "LEADER-EPOCH", "LOG-END-OFFSET"]
-            // The last column is padded here, too.
+            // In the verbose table, the last column is padded too.
             widths += [15, 15, 15, 15]
         }
         let lines = rows.map { row -> [String] in
@@ -47,7 +47,7 @@ enum StreamsReport {
         return GroupReport.table([header + ["OFFSET-LAG"]] + lines, widths: widths)
     }
 
-    /// The group's own line.
+    /// Formats the table of `--describe --state`.
     static func state(_ group: StreamsGroupDescription, verbose: Bool) -> [String] {
         let node = group.coordinator
         let coordinator = "\(node.address.host):\(node.address.port) (\(node.id.rawValue))"
@@ -94,13 +94,13 @@ enum StreamsReport {
                 member.clientID.text, tasks(member.assignment) + tasks(member.target, "TARGET-"),
             ]
         }
-        // Kafka has no blank behind the topology's epoch, but room for one.
+        // Kafka prints no space after the topology epoch, but its column width leaves room for one.
         return GroupReport.table(
             [header] + rows,
             widths: [GroupReport.width([group.id.text]), 25, 14, ids, 15, 15] + ends)
     }
 
-    /// `ACTIVE: 0:[0,1]; STANDBY: 1:[2]; `
+    /// Formats a task assignment, such as `ACTIVE: 0:[0,1]; STANDBY: 1:[2]; `.
     private static func tasks(
         _ assignment: StreamsGroupDescription.Assignment, _ prefix: String = ""
     ) -> String {

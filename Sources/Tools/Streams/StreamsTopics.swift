@@ -1,11 +1,13 @@
 internal import Client
 internal import Model
 
-/// Topics that Kafka Streams made for an application, to be deleted with its group's offsets.
+/// The lookup and deletion of a Kafka Streams application's internal topics, which accompany a group deletion or an
+/// offset reset.
 struct StreamsTopics {
     let host: ToolHost
 
-    /// Repartition topics and changelogs of the group's topology whose names say that they are; the others are told.
+    /// Returns the repartition and changelog topics of the group's topology. A topic whose name lacks the internal
+    /// format is reported and skipped.
     func all(of group: Identifier, _ admin: Admin) async throws(ToolFailure) -> [Identifier] {
         let described: StreamsGroupDescription
         do {
@@ -32,7 +34,7 @@ struct StreamsTopics {
                 + "deleted with the group '\(group)'.")
     }
 
-    /// Deletes topics of a group that stays. Answers whether all are gone.
+    /// Deletes internal topics of a group that continues to exist. Returns true if all deletions succeeded.
     func delete(_ topics: [Identifier], of group: Identifier, _ admin: Admin) async -> Bool {
         guard let failure = await failure(deleting: topics, admin) else { return true }
         host.output.line(
@@ -41,7 +43,7 @@ struct StreamsTopics {
         return false
     }
 
-    /// Deletes topics of groups that are gone, and tells what came of it.
+    /// Deletes the internal topics of deleted groups and prints the outcome. Returns true if all deletions succeeded.
     func delete(_ topics: [(group: Identifier, topics: [Identifier])], _ admin: Admin) async -> Bool
     {
         guard !topics.isEmpty else { return true }
@@ -67,7 +69,7 @@ struct StreamsTopics {
         return false
     }
 
-    /// Each by itself: one that is gone already holds up no other. The last failure.
+    /// Deletes the topics one at a time, so that a missing topic does not block the others. Returns the last error.
     private func failure(deleting topics: [Identifier], _ admin: Admin) async -> ClientError? {
         var last: ClientError?
         for topic in topics {

@@ -55,7 +55,7 @@ enum Up: Tool {
 
     // MARK: Ports
 
-    /// Tries every port, so that one that is taken is named before anything is written.
+    /// Checks that every port is free, so that a conflict is reported before any file is written.
     private static func checkPorts(
         _ plan: UpPlan, _ runtime: ClientRuntime
     ) async throws(ToolFailure) {

@@ -6,15 +6,15 @@ internal import Model
 internal import Platform
 internal import Ports
 
-/// Where the nodes of `martlet up` listen and what they keep.
+/// The layout of a `martlet up` cluster: the ports, directories and configuration of each node.
 struct UpPlan: Sendable {
-    /// One node.
+    /// The ports and directory of one node.
     struct Node: Hashable, Sendable {
         let id: Int32
         let clientPort: UInt16
         let controllerPort: UInt16
         let httpPort: UInt16
-        /// `DIR/node-n`.
+        /// The node's directory, `DIR/node-n`.
         let directory: String
 
         var data: String { directory + "/data" }
@@ -28,7 +28,7 @@ struct UpPlan: Sendable {
     let nodes: [Node]
 
     static let controllerPortDistance: UInt16 = 1_000
-    /// So that the usual client port 9092 gives the usual 9644.
+    /// The offset from the client port to the HTTP port, which maps the default 9092 to the default 9644.
     static let httpPortDistance: UInt16 = 552
 
     init(nodeCount: Int, basePort: UInt16, directory: String) {
@@ -60,12 +60,12 @@ struct UpPlan: Sendable {
         return absolute
     }
 
-    /// For clients.
+    /// The bootstrap servers for clients.
     var servers: [ServerAddress] {
         nodes.map { ServerAddress(host: "localhost", port: $0.clientPort) }
     }
 
-    // MARK: The mark of an earlier start
+    // MARK: Marker file
 
     private var markPath: String { directory + "/up.properties" }
 
@@ -73,8 +73,8 @@ struct UpPlan: Sendable {
         "nodes=\(nodeCount)\nbase.port=\(basePort)\ndirectory=\(directory)\n"
     }
 
-    /// Refuses a directory that was made for another number of nodes or other ports: its voters are at
-    /// those.
+    /// Throws if the directory was created with a different node count or different ports, because the stored voter set
+    /// refers to those.
     func checkMark(_ host: ToolHost) throws(ToolFailure) {
         guard host.fileSystem.exists(markPath) else { return }
         let properties = try host.properties(ofFile: markPath)
@@ -89,7 +89,7 @@ struct UpPlan: Sendable {
 
     // MARK: Files
 
-    /// Writes configurations that are missing and formats directories that are not.
+    /// Writes the missing configuration files and formats the unformatted directories.
     func prepare(
         _ host: ToolHost, entropy: any Entropy, now: Timestamp
     ) throws(ToolFailure) {
@@ -109,7 +109,7 @@ struct UpPlan: Sendable {
                 ignoresFormatted: false)
             _ = try format.run(on: host.fileSystem, entropy: entropy, now: now)
         }
-        // Last: a directory that has it is whole.
+        // Write the marker file last, so that its presence shows that the setup completed.
         try host.write(mark, to: markPath, in: directory)
     }
 

@@ -3,7 +3,7 @@ internal import Configuration
 internal import Model
 internal import Platform
 
-/// `kafka-verifiable-consumer`: reads as a member of a group and tells of all that happens to it.
+/// The `kafka-verifiable-consumer` tool, which consumes in a consumer group and prints each event as JSON.
 enum VerifiableConsumer: Tool {
     static let name = "verifiable-consumer"
     static let summary = "Consume in a consumer group and print each event as JSON."
@@ -57,7 +57,7 @@ enum VerifiableConsumer: Tool {
         return ExitCode.success
     }
 
-    /// The flags are over the properties.
+    /// Builds the consumer configuration. Flags override properties.
     static func settings(
         _ arguments: Arguments, _ host: ToolHost
     ) throws(ToolFailure) -> ConsumerConfiguration {
@@ -93,18 +93,18 @@ enum VerifiableConsumer: Tool {
     }
 }
 
-/// One run of a verifiable consumer, and its lines.
+/// One run of the verifiable consumer, which polls, commits and prints the events.
 struct VerifiableConsumerRun: Sendable {
     let limit: Int64
     let isVerbose: Bool
-    /// Whether it commits after each read.
+    /// True if the tool commits offsets after each poll.
     let commits: Bool
     let output: ToolOutput
 
-    /// How long one read waits; there is always another.
+    /// The poll timeout. An empty poll is repeated.
     private static let pollLength = Duration.seconds(60)
 
-    /// Tells of assignments until the consumer is closed.
+    /// Prints rebalance events and failed commits until the consumer is closed.
     func listen(_ consumer: Consumer) async {
         for await event in consumer.rebalances {
             switch event {
@@ -118,7 +118,8 @@ struct VerifiableConsumerRun: Sendable {
         }
     }
 
-    /// Reads until there is enough or the user ends it. Answers with what ended it early.
+    /// Consumes until the limit is reached or the user interrupts the tool. Returns the error that ended the loop, if
+    /// any.
     func read(_ consumer: Consumer) async -> ClientError? {
         var count: Int64 = 0
         while count < limit {
@@ -144,7 +145,7 @@ struct VerifiableConsumerRun: Sendable {
         return nil
     }
 
-    /// What is more than was wanted is another's to read.
+    /// Seeks back to the records beyond the limit, so that another member consumes them.
     private func giveBack(_ records: ArraySlice<ConsumerRecord>, to consumer: Consumer) async {
         var partitions: Set<TopicPartition> = []
         for record in records where partitions.insert(record.partition).inserted {
@@ -167,9 +168,9 @@ struct VerifiableConsumerRun: Sendable {
         }
     }
 
-    // MARK: Members
+    // MARK: Event fields
 
-    /// How many records of each partition, and from where to where.
+    /// Returns the fields of `records_consumed`: the record count and offset range of each partition.
     static func consumed(_ records: [ConsumerRecord]) -> [(name: String, value: JSONPiece)] {
         var seen: [TopicPartition: (count: Int64, first: Offset, last: Offset)] = [:]
         for record in records {

@@ -3,9 +3,9 @@ internal import Client
 internal import Model
 internal import Platform
 
-/// What the verifiable clients tell, one JSON object a line, as test harnesses parse it.
+/// The events of the verifiable clients, printed as one JSON object per line for test harnesses to parse.
 enum VerifiableEvent {
-    /// The line of an event: when, which, and what belongs to it.
+    /// Formats an event with its timestamp, name and fields.
     static func line(
         _ name: String, at time: Timestamp, _ members: [(name: String, value: JSONPiece)] = []
     ) -> String {
@@ -14,7 +14,7 @@ enum VerifiableEvent {
         ).rendered
     }
 
-    /// A record where it stands; bytes that are no text are shown with replacements.
+    /// Returns a record's key, value, partition and offset. Invalid UTF-8 is shown as replacement characters.
     static func record(_ record: ConsumerRecord) -> [(name: String, value: JSONPiece)] {
         [
             ("key", .text(record.key?.readable)), ("value", .text(record.value?.readable)),
@@ -34,7 +34,8 @@ enum VerifiableEvent {
 }
 
 extension ToolOutput {
-    /// An event that happens now. Harnesses wait for these lines, so they are written at once if `isUrgent`.
+    /// Prints an event with the current time. Flushes the output if `isUrgent` is set, because test harnesses wait for
+    /// these lines.
     func event(
         _ name: String, _ members: [(name: String, value: JSONPiece)] = [], isUrgent: Bool = true
     ) {
@@ -44,17 +45,17 @@ extension ToolOutput {
 }
 
 extension SharedBytes {
-    /// As text; what is no UTF-8 is replaced.
+    /// The bytes as text, with replacement characters for invalid UTF-8.
     var readable: String { utf8 ?? String(decoding: array, as: UTF8.self) }
 }
 
 extension ClientError {
-    /// The exception of Java's client that harnesses know, as its class prints itself.
+    /// The equivalent exception class of the Java client, formatted like `Class.toString` as test harnesses expect.
     var javaClass: String {
         let name: String
         switch self {
         case .refused(let code, _):
-            // Some codes' names say already that they are exceptions.
+            // Some error code names already contain `EXCEPTION`.
             let words = code.name.split(separator: "_").filter { $0 != "EXCEPTION" }
             name = words.map { $0.prefix(1) + $0.dropFirst().lowercased() }.joined()
         case .timedOut, .unreachable, .unanswered, .bufferExhausted: name = "Timeout"

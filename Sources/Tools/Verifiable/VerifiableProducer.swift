@@ -4,7 +4,7 @@ internal import Model
 internal import Platform
 internal import Synchronization
 
-/// `kafka-verifiable-producer`: writes rising numbers and tells of each record what became of it.
+/// The `kafka-verifiable-producer` tool, which produces increasing integers and prints the result of each send as JSON.
 enum VerifiableProducer: Tool {
     static let name = "verifiable-producer"
     static let summary = "Produce increasing integers and print each result as JSON."
@@ -38,7 +38,7 @@ enum VerifiableProducer: Tool {
         let admin = try await host.admin(arguments)
         try await admin.need(plan.topic)
         let producer = Producer(client, producer: settings, runtime: try host.runtime())
-        // Who interrupts twice does not wait for what is under way.
+        // A second interrupt exits without waiting for the records in flight.
         Interruption.onEach {
             if Interruption.count > 1 { HostProcess.exit(ExitCode.interrupted) }
         }
@@ -50,15 +50,15 @@ enum VerifiableProducer: Tool {
     }
 }
 
-/// What a verifiable producer writes.
+/// The workload of the verifiable producer.
 struct VerifiablePlan: Sendable {
     let topic: Identifier
-    /// Nil: without end.
+    /// The number of records to produce, or nil for no limit.
     let limit: Int64?
-    /// Records each second, nil: as many as go.
+    /// The maximum number of records per second, or nil for no limit.
     let rate: Int64?
     let acks: Acks
-    /// Timestamp of the first record, nil: the clock's.
+    /// The timestamp of the first record, or nil to use the current time.
     let firstTime: Timestamp?
     let prefix: Int64?
     let keyCount: Int64?
@@ -73,7 +73,7 @@ struct VerifiablePlan: Sendable {
         keyCount = try arguments.number("repeating-keys", in: 1...Int64(Int32.max))
     }
 
-    /// A number of which -1 means that there is none.
+    /// Parses a number of at least `least`. Returns nil if the flag is absent or -1.
     private static func atLeast(
         _ least: Int64, _ name: String, _ arguments: Arguments
     ) throws(ToolFailure) -> Int64? {
@@ -84,7 +84,7 @@ struct VerifiablePlan: Sendable {
         return number == -1 ? nil : number
     }
 
-    /// How many records may have been given after `elapsed`.
+    /// Returns the total number of records that the rate limit allows after `elapsed`.
     func allowed(after elapsed: Duration) -> Int64 {
         guard let rate else { return .max }
         return Int64(Double(elapsed.inNanoseconds) / 1e9 * Double(rate)) + 1
@@ -93,7 +93,7 @@ struct VerifiablePlan: Sendable {
     func key(of number: Int64) -> String? { keyCount.map { String(number % $0) } }
     func value(of number: Int64) -> String { (prefix.map { "\($0)." } ?? "") + String(number) }
 
-    /// The record of this number; `elapsed` since the first.
+    /// Returns the record with index `number`. `elapsed` is the time since the first record.
     func record(_ number: Int64, after elapsed: Duration) -> ProducerRecord {
         ProducerRecord(
             topic: topic, key: key(of: number).map { SharedBytes(utf8: $0) },
@@ -102,18 +102,18 @@ struct VerifiablePlan: Sendable {
     }
 }
 
-/// One run of a verifiable producer, and its lines.
+/// One run of the verifiable producer, which sends the records and prints the events.
 struct VerifiableProducerRun: Sendable {
     let plan: VerifiablePlan
     let output: ToolOutput
 
-    /// Records given to the producer at a time.
+    /// The maximum number of records that are passed to the producer in one call.
     private static let chunkMax: Int64 = 500
-    /// How long a wait for the rate may be: an interruption is looked for afterwards.
+    /// The longest sleep for rate limiting. The loop checks for an interrupt after each sleep.
     private static let pauseMax = Duration.milliseconds(100)
 
-    /// Writes until there is enough or the user ends it, and then what is under way. Answers with how
-    /// many records were not acknowledged.
+    /// Produces until the limit is reached or the user interrupts the tool, then waits for the records in flight.
+    /// Returns the number of unacknowledged records.
     func write(_ producer: Producer, pacedBy admin: Admin) async -> Int64 {
         let acknowledged = AcknowledgedCount()
         output.event("startup_complete")
@@ -160,7 +160,7 @@ struct VerifiableProducerRun: Sendable {
         }
     }
 
-    /// The event of a record that is done with.
+    /// Returns the success or error event for a completed send.
     static func outcome(
         of number: Int64, _ result: Result<RecordMetadata, ClientError>, _ plan: VerifiablePlan
     ) -> (name: String, members: [(name: String, value: JSONPiece)]) {
@@ -184,7 +184,7 @@ struct VerifiableProducerRun: Sendable {
     }
 }
 
-/// Counted on the client's loop, read by the tool.
+/// A thread-safe count of acknowledged records. The client's event loop increments it, and the tool reads it.
 private final class AcknowledgedCount: Sendable {
     private let count = Mutex<Int64>(0)
     var value: Int64 { count.withLock { $0 } }

@@ -2,7 +2,7 @@ internal import Client
 internal import Model
 internal import Platform
 
-/// `kafka-verifiable-share-consumer`: reads as a member of a share group and tells of all that happens.
+/// The `kafka-verifiable-share-consumer` tool, which consumes in a share group and prints each event as JSON.
 enum VerifiableShareConsumer: Tool {
     static let name = "verifiable-share-consumer"
     static let summary = "Consume in a share group and print each event as JSON."
@@ -61,7 +61,7 @@ enum VerifiableShareConsumer: Tool {
             pattern: pattern, output: host.output)
         let failure = await run.read(consumer, topic)
         await consumer.close()
-        // What was acknowledged last has been answered by now.
+        // The responses to the final acknowledgements have arrived by now.
         await run.tellOutcomes(consumer)
         host.output.event("shutdown_complete")
         if let failure { throw .failed(failure.description) }
@@ -109,11 +109,11 @@ enum VerifiableShareConsumer: Tool {
     }
 }
 
-/// One run of a verifiable share consumer, and its lines.
+/// One run of the verifiable share consumer, which polls, acknowledges and prints the events.
 struct VerifiableShareRun {
-    /// When acknowledgements are sent.
+    /// The mode that determines when acknowledgements are sent.
     enum Mode: String, Hashable {
-        /// With the next read.
+        /// Acknowledgements are sent with the next poll.
         case auto
         case async
         case sync
@@ -122,14 +122,14 @@ struct VerifiableShareRun {
     let limit: Int64
     let isVerbose: Bool
     let mode: Mode
-    /// What becomes of records, by their offset; empty: all are accepted.
+    /// The cycle of acknowledgement types, indexed by record offset. If it is empty, all records are accepted.
     let pattern: [AcknowledgeType]
     let output: ToolOutput
     private var acknowledged: Int64 = 0
-    /// Where in the pattern a record stands whose lock was renewed.
+    /// The next index into `pattern` for each record whose acquisition lock was renewed.
     private var renewed: [TopicPartition: [Offset: Int]] = [:]
 
-    /// How long one read waits. What it acknowledges is told when it ends.
+    /// The poll timeout. Acknowledgement results are printed when a poll returns.
     private static let pollLength = Duration.seconds(1)
 
     init(
@@ -142,9 +142,10 @@ struct VerifiableShareRun {
         self.output = output
     }
 
-    /// Reads until enough is acknowledged or the user ends it. Answers with what ended it early.
+    /// Consumes until `limit` records are acknowledged or the user interrupts the tool. Returns the error that ended
+    /// the loop, if any.
     mutating func read(_ consumer: ShareConsumer, _ topic: Identifier) async -> ClientError? {
-        // From here on they are kept.
+        // The first call makes the consumer start retaining acknowledgement results.
         _ = await consumer.takeOutcomes()
         do throws(ClientError) {
             try await consumer.subscribe([topic])
@@ -177,13 +178,13 @@ struct VerifiableShareRun {
             ?? Int(record.offset.rawValue % Int64(pattern.count))
         let type = pattern[place]
         if type == .renew {
-            // It comes again, and shall not be renewed for ever.
+            // A renewed record is returned again. Advance its place in the pattern, so that it is not renewed forever.
             renewed[record.partition, default: [:]][record.offset] = (place + 1) % pattern.count
         }
         return type
     }
 
-    // MARK: Lines
+    // MARK: Output
 
     private func tell(_ records: [ConsumerRecord]) {
         if isVerbose {
@@ -194,7 +195,7 @@ struct VerifiableShareRun {
         output.event("records_consumed", Self.consumed(records))
     }
 
-    /// Tells what became of acknowledgements since the last call.
+    /// Prints the acknowledgement results that have arrived since the last call.
     mutating func tellOutcomes(_ consumer: ShareConsumer) async {
         for outcome in await consumer.takeOutcomes() {
             let (count, members) = Self.acknowledged(outcome, countsTypes: !pattern.isEmpty)
@@ -203,7 +204,7 @@ struct VerifiableShareRun {
         }
     }
 
-    /// Which records of each partition.
+    /// Returns the fields of `records_consumed`: the consumed offsets of each partition.
     static func consumed(_ records: [ConsumerRecord]) -> [(name: String, value: JSONPiece)] {
         var offsets: [TopicPartition: [Int64]] = [:]
         for record in records {

@@ -3,22 +3,23 @@ internal import Client
 internal import Model
 internal import Records
 
-/// Compares what the replicas of one partition hold, piece by piece: a value that is fed and asked for more.
+/// A state machine that compares the replicas of one partition incrementally. The caller fetches the data that `wanted`
+/// lists and passes it to `add`.
 ///
-/// Replicas of a log are copies to the byte, so its batches are compared. A compacted log is cleaned by each
-/// replica in its own time: there single records are compared, and one may lack what another still has.
+/// Replicas of an uncompacted log are byte-identical, so whole batches are compared. Each replica compacts its log
+/// independently, so a compacted log is compared record by record, and a replica may lack records that another has.
 struct ReplicaComparison {
-    /// A batch or a record, and what must be the same of it everywhere.
+    /// The fingerprint of a batch or a record, which must be equal on all replicas.
     struct Piece: Hashable, Sendable {
         let offsets: ClosedRange<Offset>
-        /// Of a batch; `.none` of a record.
+        /// The leader epoch of a batch, or `.none` for a record.
         var epoch = LeaderEpoch.none
-        /// Of a record; `.none` of a batch, whose checksum covers them.
+        /// The timestamp of a record, or `.none` for a batch, whose CRC covers its timestamps.
         var timestamp = Timestamp.none
         let checksums: [UInt32]
     }
 
-    /// The first place at which two replicas are not the same.
+    /// The first offset at which two replicas diverge, with a description.
     struct Difference: Hashable, Sendable {
         let offset: Offset
         let sentence: String
@@ -27,7 +28,7 @@ struct ReplicaComparison {
     private struct Reading {
         let replica: BrokerID
         var pieces: ArraySlice<Piece> = []
-        /// Where to read on.
+        /// The next offset to fetch.
         var next: Offset
     }
 
@@ -35,24 +36,25 @@ struct ReplicaComparison {
     private let end: Offset
     private var readings: [Reading]
 
-    /// - Parameter range: offsets that all replicas should have.
+    /// - Parameter range: The offsets that all replicas are expected to have.
     init(of replicas: [BrokerID], range: Range<Offset>, isCompacted: Bool) {
         end = range.upperBound
         self.isCompacted = isCompacted
         readings = replicas.map { Reading(replica: $0, next: range.lowerBound) }
     }
 
-    /// Whose pieces are needed to go on, and from where; none when all is compared.
+    /// The replicas and offsets to fetch next. Empty when the comparison is complete.
     var wanted: [(replica: BrokerID, from: Offset)] {
         readings.filter { $0.pieces.isEmpty && $0.next < end }.map { ($0.replica, $0.next) }
     }
 
-    /// How far it is.
+    /// The offset up to which the replicas have been compared.
     var position: Offset {
         readings.map { $0.pieces.first?.offsets.lowerBound ?? min($0.next, end) }.min() ?? end
     }
 
-    /// Takes in what a replica has up to `next`, and compares what can be.
+    /// Adds the data that a replica returned up to `next`, and compares as far as possible. Returns the first
+    /// difference.
     mutating func add(
         _ pieces: [Piece], of replica: BrokerID, upTo next: Offset
     ) -> Difference? {
@@ -114,7 +116,7 @@ struct ReplicaComparison {
 }
 
 extension ReplicaComparison.Piece {
-    /// A batch as it was written. The checksum leaves out what the leader stamps: offsets and epoch.
+    /// Creates the fingerprint of a batch. The CRC does not cover the offsets and epoch, which the leader assigns.
     init(_ batch: RecordBatchView) {
         self.init(
             offsets: batch.baseOffset...batch.lastOffset, epoch: batch.partitionLeaderEpoch,

@@ -3,7 +3,7 @@ internal import Model
 internal import Platform
 internal import Records
 
-/// One run of `verify`: the replicas of each partition are read side by side and compared.
+/// One run of `martlet verify`, which fetches each partition from all its replicas and compares them.
 struct ReplicaVerification: Sendable {
     struct Plan: Sendable {
         let partition: TopicPartition
@@ -11,30 +11,30 @@ struct ReplicaVerification: Sendable {
         let isCompacted: Bool
     }
 
-    /// What came of a partition.
+    /// The verification result of one partition.
     struct Outcome: Sendable {
-        /// What is compared.
+        /// The compared offset range.
         var range: Range<Offset> = Offset.zero..<Offset.zero
         var compared: [BrokerID] = []
-        /// Sentences about what is wrong.
+        /// The descriptions of the problems found.
         var findings: [String] = []
     }
 
     let admin: Admin
     let output: ToolOutput
     let fetchBytes: Int
-    /// Between two lines about the progress; nil for the usual.
+    /// The interval between progress reports, or nil for the default.
     let interval: Duration?
 
-    /// How long one replica may take for one answer.
+    /// The timeout of one request to a replica.
     private static let answerLimit = Duration.seconds(10)
-    /// How long followers may take to hear what is committed.
+    /// How long to wait for followers to learn the high watermark.
     private static let followerPatience = Duration.seconds(2)
     private static let followerPause = Duration.milliseconds(50)
-    /// How often a range is looked up again because retention has overtaken the reading.
+    /// The maximum number of restarts after retention has deleted offsets that were not compared yet.
     private static let restartsMax = 5
 
-    /// Answers with 0 if all replicas agree, else with 1.
+    /// Verifies the partitions. Returns exit code 0 if all replicas match, and 1 otherwise.
     func run(_ plans: [Plan]) async -> Int32 {
         var progress = Progress(
             of: plans.count, "partitions", every: interval, on: output)
@@ -90,8 +90,8 @@ struct ReplicaVerification: Sendable {
         return outcome
     }
 
-    /// What all replicas should have: from the highest start to the lowest high watermark. Followers hear a
-    /// little late what is committed: they are asked again for a while.
+    /// Finds the range to compare, from the highest log start offset to the lowest high watermark. Followers learn the
+    /// high watermark with a delay, so this method retries for up to `followerPatience`.
     private func findRange(_ plan: Plan, _ outcome: inout Outcome) async {
         let begin = SystemClock.monotonic()
         var wanted: Offset?
@@ -123,14 +123,14 @@ struct ReplicaVerification: Sendable {
         return found
     }
 
-    /// What lies in all ranges; empty if nothing does.
+    /// Returns the intersection of the ranges, which may be empty.
     static func common(_ ranges: [Range<Offset>]) -> Range<Offset> {
         let start = ranges.map(\.lowerBound).max() ?? .zero
         let end = ranges.map(\.upperBound).min() ?? start
         return start..<max(start, end)
     }
 
-    /// Which replica failed, and how.
+    /// A failed fetch, with the replica and the cause.
     private struct ReadFailure: Error {
         let replica: BrokerID
         let cause: ClientError
@@ -159,7 +159,7 @@ struct ReplicaVerification: Sendable {
                 plan.partition, at: replica, from: offset, atMost: fetchBytes,
                 within: Self.answerLimit)
             guard let last = slice.batches.last else {
-                // Nothing is left below the end, unless the replica has fallen behind meanwhile.
+                // An empty fetch means that no records remain in the range, unless the replica has fallen behind since.
                 guard slice.highWatermark >= range.upperBound else {
                     throw ClientError.refused(
                         .replicaNotAvailable, message: "it has fallen behind while it was read")
@@ -173,7 +173,7 @@ struct ReplicaVerification: Sendable {
         }
     }
 
-    /// Batches, or in a compacted log their records from the start of the range on.
+    /// Returns the fingerprints of the batches or, for a compacted log, of their records from `start` onward.
     private static func pieces(
         _ batches: [RecordBatchView], _ plan: Plan, from start: Offset
     ) throws(ClientError) -> [ReplicaComparison.Piece] {

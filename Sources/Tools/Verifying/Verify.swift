@@ -1,8 +1,8 @@
 internal import Client
 internal import Model
 
-/// Whether the replicas of partitions hold the same: what `kafka-replica-verification` was for, as one pass
-/// with an answer.
+/// The `martlet verify` tool, which checks that the replicas of each partition hold the same records. It replaces
+/// `kafka-replica-verification`, but makes a single pass and reports the result in its exit code.
 enum Verify: Tool {
     static let name = "verify"
     static let summary = "Check that the replicas of each partition hold the same records."
@@ -41,7 +41,7 @@ enum Verify: Tool {
         return code
     }
 
-    /// The partitions to verify, by topic and number.
+    /// Returns the partitions to verify, sorted by topic and partition.
     private static func plans(
         _ names: [Identifier], _ pattern: TopicPattern?, _ admin: Admin
     ) async throws(ToolFailure) -> [ReplicaVerification.Plan] {

@@ -9,7 +9,7 @@ import TestSupport
 
 @testable import Broker
 
-@Suite("The handlers of the controller's requests")
+@Suite("Controller request handlers")
 struct ControlHandlerTests {
     private let loop = ManualLoop()
     private let log = MemoryRecordLog()
@@ -72,7 +72,9 @@ struct ControlHandlerTests {
         return try #require(answer)
     }
 
-    @Test func `refuse a registration that cannot be read`() throws {
+    @Test func `BrokerRegistration rejects an unknown security protocol or a bad feature range`()
+        throws
+    {
         var request = BrokerRegistrationRequest()
         request.clusterID = "cluster"
         var listener = BrokerRegistrationRequest.Listener()
@@ -92,7 +94,7 @@ struct ControlHandlerTests {
         #expect(other.errorCode == .invalidRequest)
     }
 
-    @Test func `delete topics by name, by id, and refuse both at once`() throws {
+    @Test func `DeleteTopics accepts a name or an ID and rejects an entry with both`() throws {
         let id = try #require(driver.image.topicID(named: "t"))
         var both = DeleteTopicsRequest.DeleteTopicState()
         both.name = "t"
@@ -110,7 +112,7 @@ struct ControlHandlerTests {
             answer.responses.map(\.errorCode)
                 == [.unknownTopicOrPartition, .invalidRequest, .none])
         #expect(answer.responses[2].name == "t")
-        // Clients have a sentence of their own for a code.
+        // The response omits the message because clients have a default message for each error code.
         #expect(answer.responses[0].errorMessage == nil)
         request = DeleteTopicsRequest()
         request.topicNames = ["t"]
@@ -120,7 +122,8 @@ struct ControlHandlerTests {
         #expect(old.responses.map(\.errorCode) == [.unknownTopicOrPartition])
     }
 
-    @Test func `answer elections by topic`() throws {
+    @Test func `ElectLeaders groups results by topic and rejects an unknown election type`() throws
+    {
         var topic = ElectLeadersRequest.TopicPartitions()
         topic.topic = "t"
         topic.partitions = [0, 7]
@@ -144,7 +147,9 @@ struct ControlHandlerTests {
         #expect(refused.errorCode == .invalidRequest)
     }
 
-    @Test func `answer changed settings in the order of the request`() throws {
+    @Test func `IncrementalAlterConfigs keeps request order and AlterConfigs replaces all configs`()
+        throws
+    {
         func resource(_ name: Identifier, _ operation: Int8, _ value: String)
             -> IncrementalAlterConfigsRequest.AlterConfigsResource
         {
@@ -182,7 +187,8 @@ struct ControlHandlerTests {
         #expect(driver.image.config(of: ConfigResource(.topic, "t")).isEmpty)
     }
 
-    @Test func `answer an ISR as it is then`() throws {
+    @Test func `AlterPartition returns the resulting ISR and rejects a stale broker epoch`() throws
+    {
         let id = try #require(driver.image.topicID(named: "t"))
         func partition(_ number: Int32) -> AlterPartitionRequest.PartitionData {
             var state = AlterPartitionRequest.BrokerState()
@@ -217,7 +223,7 @@ struct ControlHandlerTests {
         #expect(stale.errorCode == .staleBrokerEpoch && stale.topics.isEmpty)
     }
 
-    @Test func `answer an update of features as a whole`() throws {
+    @Test func `UpdateFeatures succeeds or fails as a whole and honors validateOnly`() throws {
         func update(_ level: Int16, _ type: Int8) -> UpdateFeaturesRequest {
             var key = UpdateFeaturesRequest.FeatureUpdateKey()
             key.feature = FeatureName.eligibleLeaderReplicas
@@ -255,7 +261,7 @@ struct ControlHandlerTests {
         #expect(driver.image.hasEligibleLeaderReplicas)
     }
 
-    @Test func `answer directories in the shape of the request`() throws {
+    @Test func `the AssignReplicasToDirs response mirrors the structure of the request`() throws {
         let id = try #require(driver.image.topicID(named: "t"))
         var topic = AssignReplicasToDirsRequest.TopicData()
         topic.topicID = id.uuid
@@ -280,7 +286,8 @@ struct ControlHandlerTests {
                 == [.none, .unknownTopicOrPartition])
     }
 
-    @Test func `hand out producer ids, add partitions, register controllers, drop brokers`() throws
+    @Test func `the controller handles producer ID, partition and node registration requests`()
+        throws
     {
         var ids = AllocateProducerIdsRequest()
         ids.brokerID = 5

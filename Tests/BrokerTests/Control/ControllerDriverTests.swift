@@ -9,7 +9,7 @@ import TestSupport
 
 @testable import Broker
 
-@Suite("The controller's driver")
+@Suite("ControllerDriver")
 struct ControllerDriverTests {
     private let loop = ManualLoop()
     private let log = MemoryRecordLog()
@@ -93,7 +93,9 @@ struct ControllerDriverTests {
         CreateTopicsHandler.handle(request, version: 7, driver, answer: answer)
     }
 
-    @Test func `gives no lease when it can write nothing and hears no majority`() throws {
+    @Test func `a controller that cannot append and has lost its majority rejects heartbeats`()
+        throws
+    {
         lead()
         log.commit(to: driver)
         let epoch = try start(5)
@@ -107,14 +109,14 @@ struct ControllerDriverTests {
         #expect(errors == [.none, .notController])
     }
 
-    @Test func `answers once the records are committed, not before`() throws {
+    @Test func `the controller responds only after the records are committed`() throws {
         lead()
         log.commit(to: driver)
         _ = try start(5)
         var answers: [CreateTopicsResponse] = []
         createTopic("a") { answers.append($0) }
         #expect(answers.isEmpty)
-        // What is read from a pending change waits for it too.
+        // A response that depends on an uncommitted change also waits for the commit.
         createTopic("a") { answers.append($0) }
         #expect(answers.isEmpty && driver.image.topicCount == 0)
         log.commit(to: driver)
@@ -124,7 +126,7 @@ struct ControllerDriverTests {
         #expect(answers.count == 3)
     }
 
-    @Test func `rejects records that exceed one batch, and keeps its state`() {
+    @Test func `the controller rejects records that exceed one batch and keeps its state`() {
         lead()
         log.commit(to: driver)
         let end = log.logEndOffset
@@ -148,15 +150,15 @@ struct ControllerDriverTests {
         #expect(errors == [.recordListTooLarge, .invalidRequest, .none])
     }
 
-    @Test func `begins a new cluster with its levels`() {
+    @Test func `the first active controller writes the bootstrap feature levels`() {
         lead()
         log.commit(to: driver)
         #expect(driver.image.metadataVersion == .newest)
-        // The levels, and with eligible leader replicas the cluster's own min.insync.replicas.
+        // The log holds the feature levels plus the cluster-wide `min.insync.replicas` that ELR requires.
         #expect(log.logEndOffset.rawValue == Int64(BootstrapRecords.levels.count) + 1)
     }
 
-    @Test func `sends everybody away while another node leads`() {
+    @Test func `an inactive controller returns NOT_CONTROLLER`() {
         var answer: CreateTopicsResponse?
         createTopic("a") { answer = $0 }
         #expect(answer?.topics.map(\.errorCode) == [.notController])
@@ -166,8 +168,7 @@ struct ControllerDriverTests {
         #expect(loop.armedCount == 0)
     }
 
-    @Test func `sends away who waits when leadership is lost, and forgets what was pending`() throws
-    {
+    @Test func `losing leadership fails pending requests and discards uncommitted state`() throws {
         lead()
         log.commit(to: driver)
         _ = try start(5)
@@ -177,7 +178,7 @@ struct ControllerDriverTests {
         loseLeadership()
         #expect(answer?.topics.map(\.errorCode) == [.notController])
         #expect(!driver.isActive && driver.image == before)
-        // It follows the log that won, and can lead again.
+        // The controller follows the new leader's log and can become active again.
         lead(in: 10)
         #expect(driver.isActive)
         createTopic("a") { answer = $0 }
@@ -185,14 +186,15 @@ struct ControllerDriverTests {
         #expect(answer?.topics.map(\.errorCode) == [.none])
     }
 
-    @Test func `stands down at once when the log takes nothing`() {
+    @Test func `a controller does not stay active if the log rejects its first append`() {
         log.leadingTerm = nil
         driver.leadershipChanged(to: BrokerID(1), in: Term(1))
         driver.leadershipActive(in: Term(1))
         #expect(!driver.isActive)
     }
 
-    @Test func `tells a client whose time is over that it is`() throws {
+    @Test func `a request that is not committed within its timeout gets REQUEST_TIMED_OUT`() throws
+    {
         lead()
         log.commit(to: driver)
         _ = try start(5)
@@ -206,8 +208,8 @@ struct ControllerDriverTests {
         #expect(answers == [.requestTimedOut])
     }
 
-    /// A client that does not wait asks with a timeout of 0, and wants to know what was wrong all the same.
-    @Test func `tells a client that does not wait what it refused at once`() throws {
+    /// A client that does not want to wait sends a timeout of 0, but it still needs the validation errors.
+    @Test func `a controller request with a timeout of 0 still returns validation errors`() throws {
         lead()
         log.commit(to: driver)
         _ = try start(5)
@@ -246,7 +248,9 @@ struct ControllerDriverTests {
         #expect(driver.image.topicCount == 1)
     }
 
-    @Test func `fences who is silent, by its own timer`() throws {
+    @Test func `the controller fences a broker after a session timeout or a closed connection`()
+        throws
+    {
         lead()
         log.commit(to: driver)
         let epoch = try start(5)
@@ -263,7 +267,7 @@ struct ControllerDriverTests {
         #expect(driver.image.broker(BrokerID(5))?.isFenced == true)
     }
 
-    @Test func `tries again when the log takes nothing for a while`() throws {
+    @Test func `the controller retries fencing a broker after the log rejects the append`() throws {
         lead()
         log.commit(to: driver)
         _ = try start(5)
@@ -276,7 +280,7 @@ struct ControllerDriverTests {
         #expect(driver.image.broker(BrokerID(5))?.isFenced == true)
     }
 
-    @Test func `begins anew from a snapshot`() throws {
+    @Test func `the controller restores its metadata image from a snapshot`() throws {
         lead()
         log.commit(to: driver)
         _ = try start(5)

@@ -2,9 +2,9 @@ import Model
 import Ports
 import TestSupport
 
-/// A loop that the test turns by hand; it runs everything at once, in order.
+/// An event loop that the test advances manually. It runs posted work immediately and in order.
 final class ManualLoop: Loop, @unchecked Sendable {
-    // SAFETY: a test uses it on its one thread.
+    // SAFETY: each test uses the loop from a single thread.
     private(set) var now = Instant.zero
     private var timers: [(id: TimerID, at: Instant, work: () -> Void)] = []
     private var nextTimer: UInt64 = 0
@@ -25,7 +25,7 @@ final class ManualLoop: Loop, @unchecked Sendable {
 
     func disarm(_ timer: TimerID) { timers.removeAll { $0.id == timer } }
 
-    /// Lets time pass; timers run when they are due.
+    /// Advances the clock by `duration` and runs the timers that become due.
     func pass(_ duration: Duration) {
         let end = now + duration
         while let next = timers.filter({ $0.at <= end }).min(by: { $0.at < $1.at }) {

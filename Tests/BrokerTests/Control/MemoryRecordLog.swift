@@ -6,7 +6,7 @@ import TestSupport
 
 @testable import Broker
 
-/// A metadata log in memory, whose commits and leadership the test decides.
+/// An in-memory metadata log whose commits and leadership the test controls.
 final class MemoryRecordLog: RecordLog {
     private(set) var logEndOffset = Offset(0)
     private var batches: [(records: [MetadataRecord], position: MetadataPosition)] = []
@@ -29,7 +29,7 @@ final class MemoryRecordLog: RecordLog {
         return last
     }
 
-    /// Tells `driver` everything that was appended and not yet told, at most `count` batches.
+    /// Commits at most `count` uncommitted batches and delivers them to `driver`.
     func commit(to driver: ControllerDriver, _ count: Int = .max) {
         for batch in batches[told...].prefix(count) {
             told += 1
@@ -37,7 +37,7 @@ final class MemoryRecordLog: RecordLog {
         }
     }
 
-    /// Drops what is not committed, as another leader's log would have it.
+    /// Drops the uncommitted batches, as truncating to a new leader's log would.
     func truncate() {
         batches.removeSubrange(told...)
         logEndOffset = batches.last.map { $0.position.lastOffset.next } ?? .zero

@@ -6,9 +6,9 @@ import Testing
 
 @testable import Broker
 
-@Suite("Snapshots of the metadata")
+@Suite("Metadata snapshots")
 struct SnapshotKeeperTests {
-    /// A store in memory that ends writes when the test says so.
+    /// An in-memory snapshot store whose writes complete when the test calls `finish`.
     private final class MemoryStore: SnapshotStore {
         var newestSnapshotEnd = Offset.zero
         var bytes: Int64 = 0
@@ -37,7 +37,7 @@ struct SnapshotKeeperTests {
         return image
     }
 
-    @Test func `are made after enough bytes, one at a time`() {
+    @Test func `a snapshot is written at the byte threshold, one at a time`() {
         let keeper = SnapshotKeeper(
             loop: loop, store: store, bytesMax: 1_000, interval: nil, image: { image(at: 9) })
         keeper.start()
@@ -48,12 +48,12 @@ struct SnapshotKeeperTests {
         loop.pass(.seconds(5))
         #expect(store.writing.count == 1)
         store.finish(true)
-        // Nothing new was committed since.
+        // No records were committed since the snapshot.
         loop.pass(.seconds(5))
         #expect(store.writing.isEmpty && store.newestSnapshotEnd == Offset(10))
     }
 
-    @Test func `are made after enough time, if there is anything new`() {
+    @Test func `a snapshot is written after the interval only if there are new records`() {
         let keeper = SnapshotKeeper(
             loop: loop, store: store, bytesMax: 1_000, interval: .seconds(3_600),
             image: { image(at: 9) })
@@ -67,7 +67,8 @@ struct SnapshotKeeperTests {
         #expect(store.writing.isEmpty)
     }
 
-    @Test func `are not made inside a transaction, and tried again later when the disk refused`() {
+    @Test func `no snapshot is written during a transaction, and a failed write is retried later`()
+    {
         var shown: MetadataImage?
         let keeper = SnapshotKeeper(
             loop: loop, store: store, bytesMax: 1_000, interval: nil, image: { shown })
@@ -85,7 +86,7 @@ struct SnapshotKeeperTests {
         keeper.stop()
     }
 
-    @Test func `go when they are too many or too old, but never the newest`() {
+    @Test func `retention removes snapshots by size and age but keeps the newest`() {
         let snapshots = (1...4 as ClosedRange<Int64>).map {
             SnapshotRetention.Snapshot(
                 id: OffsetAndEpoch(offset: Offset($0 * 100), epoch: .zero), bytes: 10,

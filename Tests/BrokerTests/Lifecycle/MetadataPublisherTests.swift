@@ -11,7 +11,7 @@ import Wire
 
 @testable import Broker
 
-@Suite("The publication of metadata")
+@Suite("MetadataPublisher")
 struct MetadataPublisherTests {
     private let loop = ManualLoop()
     private let disk = MemoryFileSystem()
@@ -21,7 +21,7 @@ struct MetadataPublisherTests {
     private let publisher: MetadataPublisher
     private let key = PartitionKey(TopicID(UUID(high: 3, low: 4)), 0)
 
-    /// A broker that finds one log on its disk.
+    /// Creates a broker that has one log on disk at startup.
     init() throws {
         try disk.createDirectory("/data", withParents: true)
         let world = World(
@@ -75,7 +75,7 @@ struct MetadataPublisherTests {
         return [.topic(topic), .partition(partition)]
     }
 
-    @Test func `keeps a log whose topic is younger than the snapshot`() {
+    @Test func `a log is kept if its topic was created after the loaded metadata snapshot`() {
         publisher.loaded([], endingAt: position(10))
         #expect(shard.partitions[key] != nil)
         publisher.committed(topic, endingAt: position(12))
@@ -84,7 +84,7 @@ struct MetadataPublisherTests {
         #expect(shard.partitions[key] != nil)
     }
 
-    @Test func `lets go of a log that no topic names once this node is registered`() {
+    @Test func `a log of an unknown topic is removed once metadata reaches the registration`() {
         publisher.loaded([], endingAt: position(10))
         publisher.registered(at: BrokerEpoch(13))
         publisher.committed([], endingAt: position(12))
@@ -93,8 +93,9 @@ struct MetadataPublisherTests {
         #expect(shard.partitions[key] == nil)
     }
 
-    /// Of a topic that was deleted while the node was down, that is deleted now, or whose replica is moved away.
-    @Test(arguments: 0..<3) func `lets go of a log that cannot be read`(way: Int) throws {
+    /// The cases are: the topic was deleted while the node was down (0), the topic is deleted now (1), and the replica
+    /// is reassigned (2).
+    @Test(arguments: 0..<3) func `an unreadable log is removed with its replica`(way: Int) throws {
         let old = PartitionKey(TopicID(UUID(high: 5, low: 6)), 0)
         let name = TopicPartition("old", 0)
         try disk.createDirectory("/data/old-0", withParents: false)
@@ -118,8 +119,7 @@ struct MetadataPublisherTests {
         #expect(directory.mayInherit(name))
     }
 
-    @Test func `removes the files of a replica that was moved away while the node was down`() throws
-    {
+    @Test func `a replica that was reassigned while the node was down is deleted`() throws {
         let (name, moved) = (
             TopicPartition("old", 0), PartitionKey(TopicID(UUID(high: 5, low: 6)), 0)
         )
@@ -136,8 +136,10 @@ struct MetadataPublisherTests {
         #expect(left.count == 1 && left.allSatisfy { $0.hasSuffix("-delete") })
     }
 
-    /// The deleted topic's log lives on another loop, which renames it at that moment.
-    @Test func `opens a log later whose namesake's files go while they are looked at`() throws {
+    /// The deleted topic's log belongs to another event loop, which renames its directory during the open.
+    @Test func `opening a log is retried if a deleted log of the same name is renamed meanwhile`()
+        throws
+    {
         let (old, new) = ("/data/again-0", PartitionKey(TopicID(UUID(high: 5, low: 6)), 0))
         try disk.createDirectory(old, withParents: false)
         _ = try disk.open("\(old)/00000000000000000000.log", .create)
@@ -157,7 +159,7 @@ struct MetadataPublisherTests {
         #expect(shard.partitions[new] != nil && !directory.isOffline)
     }
 
-    @Test func `lets go at once when a snapshot comes to a registered node`() {
+    @Test func `a registered node immediately removes a log that a new snapshot does not list`() {
         publisher.committed(topic, endingAt: position(2))
         publisher.committed([], endingAt: position(3))
         publisher.registered(at: BrokerEpoch(3))

@@ -4,9 +4,11 @@ import Testing
 
 @testable import Broker
 
-@Suite("Topics made on demand")
+@Suite("Automatic topic creation")
 struct TopicCreationTests {
-    @Test func `are given up soon while there is no controller`() throws {
+    @Test func `topic auto-creation fails fast with LEADER_NOT_AVAILABLE without a controller`()
+        throws
+    {
         let loop = ManualLoop()
         let node = try Node(on: loop)
         let channel = ControllerChannel(

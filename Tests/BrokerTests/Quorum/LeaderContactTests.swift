@@ -4,7 +4,7 @@ import Testing
 
 @testable import Broker
 
-@Suite("A follower's contact with the quorum's leader")
+@Suite("LeaderContact")
 struct LeaderContactTests {
     private static func heard() -> LeaderContact {
         var contact = LeaderContact()
@@ -13,7 +13,7 @@ struct LeaderContactTests {
         return contact
     }
 
-    @Test func `is lost when the connection broke, and told once`() {
+    @Test func `a broken connection to the quorum leader is reported once as a lost leader`() {
         var contact = Self.heard()
         contact.connectionBroke(to: 2, at: .zero + .seconds(5))
         contact.connectionBroke(to: 2, at: .zero + .seconds(6))
@@ -21,28 +21,28 @@ struct LeaderContactTests {
         #expect(contact.takeLost() == nil)
     }
 
-    @Test func `is there again when it answers on another connection`() {
+    @Test func `the quorum leader is not lost if it responds on another connection`() {
         var contact = Self.heard()
         contact.connectionBroke(to: 2, at: .zero)
         contact.heard(from: 2)
         #expect(contact.takeLost() == nil)
     }
 
-    @Test func `was never there while only attempts failed`() {
+    @Test func `a quorum leader that never responded is not reported as lost`() {
         var contact = LeaderContact()
         contact.follows(2)
         contact.connectionBroke(to: 2, at: .zero)
         #expect(contact.takeLost() == nil)
     }
 
-    @Test func `is not lost with another node's connection`() {
+    @Test func `a broken connection to another node does not mark the leader as lost`() {
         var contact = Self.heard()
         contact.heard(from: 3)
         contact.connectionBroke(to: 3, at: .zero)
         #expect(contact.takeLost() == nil)
     }
 
-    @Test func `begins anew with another leader`() {
+    @Test func `the lost-leader state is reset when the leader changes`() {
         var contact = Self.heard()
         contact.connectionBroke(to: 2, at: .zero)
         contact.follows(2)

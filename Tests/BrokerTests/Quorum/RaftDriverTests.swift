@@ -8,9 +8,9 @@ import Testing
 
 @testable import Broker
 
-@Suite("The quorum's driver")
+@Suite("RaftDriver")
 struct RaftDriverTests {
-    @Test func `leads alone, commits what is proposed, and reads it again after a kill`() throws {
+    @Test func `a single voter commits proposals and replays them after a crash`() throws {
         let quorum = try VirtualQuorum(1)
         try quorum.start(0)
         quorum.loop.run(.seconds(1)) { quorum.leader != nil }
@@ -28,7 +28,7 @@ struct RaftDriverTests {
         #expect(quorum.members[0].told.names == ["a", "a", "b", "b", "c", "c"])
     }
 
-    @Test func `takes what the application appends while it is told of something`() throws {
+    @Test func `the listener can append records from within its callbacks`() throws {
         let quorum = try VirtualQuorum(3)
         for index in 0..<3 {
             try quorum.start(index)
@@ -50,7 +50,7 @@ struct RaftDriverTests {
         for member in quorum.members { #expect(member.told.names == ["first", "second"]) }
     }
 
-    @Test func `hands over within half a second when the leader is killed`() throws {
+    @Test func `a new leader is elected within 500 ms after the leader is killed`() throws {
         let quorum = try VirtualQuorum(3)
         for index in 0..<3 { try quorum.start(index) }
         quorum.loop.run(.seconds(5)) { quorum.leader != nil }
@@ -78,7 +78,7 @@ struct RaftDriverTests {
         }
     }
 
-    @Test func `gives a snapshot to whom the log no longer serves`() throws {
+    @Test func `a follower behind the leader's log start offset receives a snapshot`() throws {
         let quorum = try VirtualQuorum(3)
         for index in 0..<3 { try quorum.start(index) }
         quorum.loop.run(.seconds(5)) { quorum.leader != nil }
@@ -108,7 +108,7 @@ struct RaftDriverTests {
         #expect(quorum.members[late].told.snapshots == 1)
         #expect(quorum.members[late].told.names == names)
 
-        // And after another start it is read from its own disk, as is the leader's shortened log.
+        // After another restart, the follower loads the snapshot, and the leader its trimmed log, from local disk.
         quorum.kill(late)
         quorum.kill(leader)
         try quorum.start(late)
@@ -117,9 +117,9 @@ struct RaftDriverTests {
         for member in quorum.members { #expect(member.told.names == names) }
     }
 
-    /// At the beginning, in the middle or at the end of what comes from the leader.
+    /// The disk is full at the start, in the middle or at the end of the snapshot transfer.
     @Test(arguments: ["open", "write", "sync", "rename"])
-    func `waits for room for a snapshot`(operation: String) throws {
+    func `a snapshot download is retried until disk space is available`(operation: String) throws {
         let quorum = try VirtualQuorum(3)
         for index in 0..<3 { try quorum.start(index) }
         quorum.loop.run(.seconds(5)) { quorum.leader != nil }
@@ -152,7 +152,7 @@ struct RaftDriverTests {
         #expect(quorum.members[late].told.names == ["a", "b"])
     }
 
-    @Test func `leaves nothing of a snapshot that found no room`() throws {
+    @Test func `a snapshot write that fails on a full disk leaves no partial file`() throws {
         let quorum = try VirtualQuorum(1)
         try quorum.start(0)
         quorum.loop.run(.seconds(1)) { quorum.leader != nil }
@@ -174,8 +174,10 @@ struct RaftDriverTests {
         #expect(!member.disk.names(driver.store.directory).contains { $0.hasSuffix(".part") })
     }
 
-    /// The leader's snapshot ends inside what the replica wrote when it led, and nobody else has.
-    @Test func `drops its log for a snapshot though it was killed in between`() throws {
+    /// The leader's snapshot ends within the unreplicated records that this replica wrote as the previous leader.
+    @Test func `a replica killed after downloading a snapshot drops its divergent log on restart`()
+        throws
+    {
         let quorum = try VirtualQuorum(3)
         for index in 0..<3 { try quorum.start(index) }
         quorum.loop.run(.seconds(5)) { quorum.leader != nil }
@@ -209,7 +211,9 @@ struct RaftDriverTests {
         for member in quorum.members { #expect(member.told.names == ["a", "b"]) }
     }
 
-    @Test func `names nodes that were formatted for another cluster, until they are not`() throws {
+    @Test func `a node with another cluster ID is reported until its cluster ID is corrected`()
+        throws
+    {
         let quorum = try VirtualQuorum(2)
         try quorum.start(0)
         quorum.clusterID = "other"
@@ -227,7 +231,7 @@ struct RaftDriverTests {
         #expect(driver.trouble == nil)
     }
 
-    @Test func `hands over without a gap when its leader shuts down`() throws {
+    @Test func `a leader that shuts down hands over leadership within 100 ms`() throws {
         let quorum = try VirtualQuorum(3)
         for index in 0..<3 { try quorum.start(index) }
         quorum.loop.run(.seconds(5)) { quorum.leader != nil }
@@ -243,9 +247,10 @@ struct RaftDriverTests {
         #expect(quorum.loop.now - began < .milliseconds(100))
     }
 
-    /// Kills and power cuts at any moment, also of all nodes at once: what one node was told is never taken back.
+    /// The test kills nodes and cuts power at random times, including on all nodes at once. A record that any node
+    /// delivered as committed must never be lost.
     @Test(arguments: 1...40 as ClosedRange<UInt64>)
-    func `keeps what was committed through power cuts`(seed: UInt64) throws {
+    func `committed records survive random crashes and power failures`(seed: UInt64) throws {
         var random = PRNG(seed: seed)
         let quorum = try VirtualQuorum(3)
         quorum.syncLatency = .milliseconds(random.below(12))

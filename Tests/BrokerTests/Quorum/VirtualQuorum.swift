@@ -13,14 +13,14 @@ import WireMessages
 
 @testable import Broker
 
-/// What a node was told, as an application sees it.
+/// A quorum listener that records the commits, snapshots and leadership changes that a node delivers to it.
 final class Told: QuorumListener {
     private(set) var names: [String] = []
     private(set) var position = MetadataPosition.start
     private(set) var snapshots = 0
     private(set) var activeIn: Term?
     private(set) var leadership = LeaderAndTerm(leader: nil, term: .zero)
-    /// What the application does when it becomes active, and when it is told of something.
+    /// Callbacks that run when the node becomes the active leader and when a batch is committed.
     var actsWhenActive: ((Term) -> Void)?
     var actsWhenTold: ((CommittedBatch) -> Void)?
 
@@ -61,7 +61,7 @@ final class Told: QuorumListener {
     }
 }
 
-/// Drivers of one quorum on memory disks and a virtual network.
+/// A quorum of `RaftDriver`s that run on in-memory disks and a virtual network.
 final class VirtualQuorum {
     struct Member {
         let disk: MemoryFileSystem
@@ -76,9 +76,9 @@ final class VirtualQuorum {
     var members: [Member] = []
     private let size: Int
     private var starts: UInt64 = 0
-    /// Of the nodes that start from now on.
+    /// The cluster ID of nodes that start after it is set.
     var clusterID = "test"
-    /// Of the disks, from the next start on.
+    /// The disk sync latency of nodes that start after it is set.
     var syncLatency = Duration.zero
 
     init(_ size: Int) throws {
@@ -149,8 +149,8 @@ final class VirtualQuorum {
         driver.start()
     }
 
-    /// Kill -9: nothing is said to anybody, and what was written stays in the page cache, unless the power goes
-    /// with it.
+    /// Simulates `kill -9`. The node sends no further messages. Unsynced writes survive in the page cache unless
+    /// `losingPower` is true.
     func kill(_ index: Int, losingPower: Bool = false) {
         network.kill(port(index))
         members[index].flusher.isDead = true
@@ -159,7 +159,8 @@ final class VirtualQuorum {
         members[index].disk.crash(keepEverything: !losingPower)
     }
 
-    /// Has a node write a snapshot of what it was told, unless it has one or is at it.
+    /// Makes a node write a snapshot of its committed records, unless its snapshot is current or a write is in
+    /// progress.
     func takeSnapshot(_ index: Int) {
         guard let driver = members[index].driver, !members[index].isWriting else { return }
         let told = members[index].told
@@ -178,7 +179,7 @@ final class VirtualQuorum {
         members.firstIndex { $0.driver?.raft.isLeader == true && $0.told.activeIn != nil }
     }
 
-    /// What a controller's listener tells that it speaks.
+    /// The ApiVersions response of a controller listener.
     private static var versions: ApiVersionsResponse {
         var response = ApiVersionsResponse()
         response.apiKeys = APITable.served.entries.filter { $0.listeners.contains(.controller) }.map

@@ -6,9 +6,9 @@ import WireMessages
 
 @testable import Broker
 
-/// One thread, virtual time: the loop, flusher and network on which several drivers run in a test.
+/// A single-threaded event loop with virtual time, on which a test runs several drivers.
 final class VirtualLoop: Loop, @unchecked Sendable {
-    // SAFETY of the marker: a test runs on one thread.
+    // SAFETY: each test runs on a single thread.
     private(set) var now = Instant(nanoseconds: 1_000_000_000)
     private var posted: [@Sendable () -> Void] = []
     private var endings: [() -> Void] = []
@@ -48,7 +48,7 @@ final class VirtualLoop: Loop, @unchecked Sendable {
     }
 }
 
-/// Does later, on the same thread, what a disk's thread would do.
+/// A flusher that defers the work of a disk thread and runs it on the virtual loop.
 final class VirtualFlusher: Flusher, @unchecked Sendable {
     private let loop: VirtualLoop
     private let disk: any FileSystem
@@ -59,10 +59,10 @@ final class VirtualFlusher: Flusher, @unchecked Sendable {
     }
     var busySince: Instant? { nil }
 
-    /// How long the disk takes; work is done one after the other.
+    /// The duration of each disk operation. Operations run sequentially.
     var latency = Duration.zero
     private var freeAt = Instant.zero
-    /// The disk's thread is at it, and not the loop.
+    /// True while the flusher runs work that belongs on the disk thread rather than on the event loop.
     private(set) var isWorking = false
 
     func perform(_ work: @escaping @Sendable () -> Void) {
@@ -93,10 +93,10 @@ final class VirtualFlusher: Flusher, @unchecked Sendable {
     }
 }
 
-/// Connections by port between nodes of one test.
+/// An in-memory transport that connects the nodes of one test by port number.
 final class VirtualNetwork: Transport, @unchecked Sendable {
     let loop: VirtualLoop
-    /// Answers a frame, or nil while the node is down.
+    /// The request handler of each port. A port has no handler while its node is down.
     var servers: [UInt16: (SharedBytes, @escaping (SharedBytes) -> Void) -> Void] = [:]
     private var connections: [VirtualConnection] = []
 
@@ -119,7 +119,7 @@ final class VirtualNetwork: Transport, @unchecked Sendable {
         return connection
     }
 
-    /// The node behind `port` dies: its connections are reset.
+    /// Simulates a crash of the node at `port` and resets its connections.
     func kill(_ port: UInt16) {
         servers[port] = nil
         for connection in connections where connection.port == port { connection.reset() }

@@ -2,9 +2,9 @@ import Model
 import Raft
 import Testing
 
-/// The invariants Q1 to Q9 of the reference, watched over a whole run.
+/// A checker for the Raft safety invariants Q1 to Q11 over a whole run.
 struct ToyChecker {
-    /// Everything that was ever committed anywhere.
+    /// All entries that any node has ever committed.
     private(set) var committed: [ToyEntry] = []
     private var leaders: [Term: BrokerID] = [:]
     private var votes: [BrokerID: [Term: BrokerID]] = [:]
@@ -18,7 +18,7 @@ struct ToyChecker {
     mutating func started(_ node: ToyNode) {}
     mutating func crashed(_ node: ToyNode) {}
 
-    /// Q8, and Q7 as far as the disk tells.
+    /// Checks that the persisted term never decreases (Q8) and that a node persists at most one vote per term (Q7).
     mutating func persisted(_ state: ElectionState, over before: ElectionState, by id: BrokerID) {
         #expect(state.term >= before.term, "Q8: the term on disk fell")
         guard let voted = state.voted else { return }
@@ -31,14 +31,14 @@ struct ToyChecker {
         votes[id, default: [:]][term] = candidate
     }
 
-    /// Another replica takes its place under the same id: the votes of this one are not its own. What this one had
-    /// on disk when it said so was there, and the loss of a minority's disks is what a quorum survives.
+    /// Records that a node's disk was wiped. Its replacement has the same id but does not inherit its votes. The old
+    /// disk still counts towards earlier commits, because a quorum tolerates the loss of a minority of disks.
     mutating func wiped(_ node: ToyNode) {
         votes[node.id] = nil
         wiped.append(node)
     }
 
-    /// Q10
+    /// Checks that a voter change affects at most one voter, overlaps no other and follows a commit in the term (Q10).
     mutating func proposed(_ set: VoterSet, by node: ToyNode) {
         guard let before = node.mind?.voters else { return }
         changes += 1
@@ -60,7 +60,7 @@ struct ToyChecker {
 
     mutating func replied(_ response: Raft.Response, to index: Int) {}
 
-    /// Q1
+    /// Checks that each term has at most one leader (Q1).
     mutating func believes(_ leadership: LeaderAndTerm, node: BrokerID) {
         guard let leader = leadership.leader else { return }
         let known = leaders[leadership.term]
@@ -68,7 +68,7 @@ struct ToyChecker {
         leaders[leadership.term] = leader
     }
 
-    /// Q3
+    /// Checks that a new leader has all committed entries (Q3).
     mutating func elected(_ node: ToyNode, in term: Term) {
         elections += 1
         #expect(
@@ -76,12 +76,13 @@ struct ToyChecker {
             "Q3: leader \(node.id) of \(term) lacks what is committed")
     }
 
-    /// Q9
+    /// Checks that truncation removes no committed entry (Q9).
     func truncated(_ node: ToyNode, to end: Int) {
         #expect(end >= node.highWatermark, "Q9: committed entries were cut")
     }
 
-    /// Q2, Q4, Q6, Q11
+    /// Checks a high watermark advance: committed prefixes agree (Q2), a majority has the entries on disk (Q4), the
+    /// high watermark increases (Q6), and a leader commits an entry of its own term (Q11).
     mutating func advanced(_ nodes: inout [ToyNode], _ index: Int, to end: Int) {
         #expect(end > nodes[index].highWatermark, "Q6: the high watermark fell")
         nodes[index].highWatermark = end
@@ -114,7 +115,7 @@ struct ToyChecker {
         }
     }
 
-    /// Q2 over all nodes that run; Q5 for observers.
+    /// Checks that every running node, including observers, still has its committed entries (Q2, Q5).
     func verify(_ nodes: [ToyNode]) {
         for node in nodes where node.highWatermark > 0 && node.mind != nil {
             let common = min(node.highWatermark, committed.count)

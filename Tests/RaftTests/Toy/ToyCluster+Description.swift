@@ -1,7 +1,7 @@
 import Model
 import Raft
 
-/// Effects as the lines of a transcript.
+/// Formatting of effects as transcript lines.
 extension ToyCluster {
     static func describe(_ effect: Raft.Effect) -> String? {
         switch effect {
@@ -80,7 +80,7 @@ extension ToyCluster {
         }
     }
 
-    /// Keys without their directory ids.
+    /// Removes the directory ids from the replica keys in a message.
     private static func short(_ message: String) -> String {
         var text = ""
         var isID = false

@@ -1,14 +1,14 @@
 import Model
 import Raft
 
-/// What an operator does to the voters.
+/// Admin operations on the voter set.
 extension ToyCluster {
-    /// The key under which a node runs at the moment.
+    /// Returns the node's current id and directory id.
     func key(_ index: Int) -> ReplicaKey {
         ReplicaKey(nodes[index].id, nodes[index].configuration.directoryID)
     }
 
-    /// Asks `leader` to add a node as it runs. Answers the token that `answers` knows the outcome by.
+    /// Sends AddRaftVoter for a node to `leader`. Returns the token under which `answers` stores the response.
     @discardableResult
     mutating func add(_ index: Int, at leader: Int, waitsForCommit: Bool = true) -> UInt64 {
         let endpoints = Self.voter(index + 1).endpoints
@@ -35,7 +35,7 @@ extension ToyCluster {
         return token
     }
 
-    /// The disk of a node that is down is replaced by an empty one, formatted without voters.
+    /// Replaces the disk of a stopped node with an empty one, formatted without voters.
     mutating func wipe(_ index: Int) {
         precondition(nodes[index].mind == nil)
         check.wiped(nodes[index])
@@ -44,7 +44,7 @@ extension ToyCluster {
         nodes[index].formatted = nil
     }
 
-    /// Somebody who is no voter wants a vote.
+    /// Sends a Vote request from a node that is not a voter.
     mutating func askForVote(in term: Term, at index: Int) {
         let stranger = ReplicaKey(BrokerID(Int32(99)), Self.directory(99))
         request(

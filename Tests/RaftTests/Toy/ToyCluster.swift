@@ -3,8 +3,8 @@ import Model
 import Raft
 import Testing
 
-/// Several minds on toy disks and a toy network, all in one hand: what is delivered, lost, synced and
-/// crashed is decided by the caller. After every step the invariants of raft.md §10 are checked.
+/// A simulated quorum of Raft state machines with in-memory disks and network. The caller controls message delivery and
+/// loss, fsyncs and crashes. `ToyChecker` verifies the invariants after every step.
 struct ToyCluster {
     struct Message {
         enum Content {
@@ -15,7 +15,7 @@ struct ToyCluster {
         let to: Int
         let id: Raft.RequestID
         let content: Content
-        /// Life of the process that asked: ids begin anew in the next.
+        /// The incarnation of the requesting process. Request ids restart in each incarnation.
         let life: Int
     }
 
@@ -29,19 +29,19 @@ struct ToyCluster {
     var network: [Message] = []
     var now = Instant(nanoseconds: 1_000_000_000)
     var lives: [Int] = []
-    /// Directed links that lose everything.
+    /// The directed links that drop all messages.
     var cut: Set<[Int]> = []
     private var asked: [UInt64: Asked] = [:]
     private var nextToken: UInt64 = 0
     private var seed: UInt64
     var check = ToyChecker()
-    /// Levels of kraft.version that a node supports, where that is not all.
+    /// The supported kraft.version levels of the nodes that do not support all levels.
     var supported: [Int: ClosedRange<Int16>] = [:]
-    /// Nodes whose disks take nothing.
+    /// The nodes whose disks are full.
     var full: Set<Int> = []
-    /// What operators were answered, by their tokens.
+    /// The responses to admin requests, by request token.
     var answers: [UInt64: Raft.Response.ChangeResponse] = [:]
-    /// What happened, for scenarios.
+    /// The log of effects, which scenario tests compare.
     var transcript: [String] = []
 
     /// - Parameter joiners: how many of the observers are controllers, which may become voters.
@@ -75,7 +75,7 @@ struct ToyCluster {
         DirectoryID(UUID(high: 0xd1, low: UInt64(1000 + number)))
     }
 
-    /// Of a disk that replaced a wiped one.
+    /// Returns the directory id of the disk that replaces a wiped one.
     static func secondDirectory(_ number: Int) -> DirectoryID {
         DirectoryID(UUID(high: 0xd2, low: UInt64(1000 + number)))
     }
@@ -89,7 +89,7 @@ struct ToyCluster {
             endpoints: [.init(listener: "CONTROLLER", address: address)])
     }
 
-    // MARK: What can happen
+    // MARK: Events
 
     mutating func start(_ index: Int) {
         seed &+= 0x9e37_79b9
@@ -118,7 +118,7 @@ struct ToyCluster {
         let (now, to) = (now, message.to)
         switch message.content {
         case .request(.features):
-            // Answered beside the mind.
+            // The driver responds to ApiVersions without involving the state machine.
             let answer = Raft.Response.FeaturesResponse(
                 kraftVersions: supported[to] ?? 0...1,
                 takesVotes: nodes[to].configuration.isController)
@@ -143,7 +143,7 @@ struct ToyCluster {
         perform(to)
     }
 
-    /// The requester learns that its request went nowhere.
+    /// Drops a message and, if it is a request, reports the failure to its sender.
     mutating func fail(_ position: Int) {
         let message = network.remove(at: position)
         guard case .request = message.content, message.life == lives[message.from] else { return }
@@ -176,7 +176,7 @@ struct ToyCluster {
         perform(index)
     }
 
-    /// A snapshot of everything committed here, and the log before it deleted.
+    /// Takes a snapshot of the node's committed entries and deletes the log below it.
     mutating func snapshot(_ index: Int) {
         let node = nodes[index]
         guard node.mind != nil, node.highWatermark > node.disk.start else { return }
@@ -189,7 +189,7 @@ struct ToyCluster {
         nodes[index].disk.start = end
         nodes[index].disk.durable = max(end, node.disk.durable)
         if node.disk.durable < end, let mind = node.mind {
-            // A snapshot vouches for what it holds only at its next start; here the log is synced first.
+            // A snapshot makes its entries durable only from the next startup, so fsync the log first.
             nodes[index].disk.durable = node.disk.entries.count
             nodes[index].tell { [now] in $0.synced(mind.log.syncMark, now: now, &$1) }
         }
@@ -200,7 +200,7 @@ struct ToyCluster {
         perform(index)
     }
 
-    /// The earliest deadline of any node that runs.
+    /// The earliest deadline of any running node.
     var nextDeadline: Instant {
         nodes.compactMap { $0.mind?.nextDeadline(after: now) }.min() ?? .distantFuture
     }
@@ -218,7 +218,7 @@ struct ToyCluster {
 
     // MARK: Effects
 
-    /// Performs what `index` wants, in order. `limit` stops in the middle, as a crash does.
+    /// Performs the node's pending effects in order. `limit` stops early, to simulate a crash.
     mutating func perform(_ index: Int, limit: Int = .max) {
         var left = limit
         while left > 0, !nodes[index].pending.isEmpty {

@@ -22,8 +22,8 @@ struct ToyEntry: Hashable, CustomStringConvertible {
 
     // MARK: Voters
 
-    /// A set as a number: a bit for each of the first directories of nodes 1 to 15, one for each of those that they
-    /// got after their disk was wiped, and one for whoever listens elsewhere.
+    /// Encodes a voter set as a bit mask. Each of nodes 1 to 15 has three bits: for its original directory, for its
+    /// replacement directory, and for a changed address.
     static func value(_ set: VoterSet) -> Int64 {
         set.voters.reduce(0) { bits, voter in
             let number = Int(voter.key.id.rawValue)
@@ -76,14 +76,14 @@ struct ToyEntry: Hashable, CustomStringConvertible {
     }
 }
 
-/// What a node finds again after a crash.
+/// A node's simulated persistent state.
 struct ToyDisk {
     var election = ElectionState.initial
-    /// From offset 0, also what is below the log start: a snapshot's content is put in its place.
+    /// All entries from offset 0. Entries below the log start offset stand in for the snapshot's contents.
     var entries: [ToyEntry] = []
-    /// Entries below are safe.
+    /// The offset below which entries have been fsynced.
     var durable = 0
-    /// Some of what was durable is lost.
+    /// Whether the node has lost durable entries and not yet caught up.
     var hasForgotten = false
     var start = 0
     var snapshots: [OffsetAndEpoch: SharedBytes] = [:]

@@ -2,7 +2,7 @@ import Bytes
 import Model
 import Raft
 
-/// A mind with a toy disk: the smallest driver there can be.
+/// A minimal driver that runs one Raft state machine on an in-memory disk.
 struct ToyNode {
     let id: BrokerID
     var configuration: Raft.Configuration
@@ -11,16 +11,16 @@ struct ToyNode {
     var mind: Raft?
     /// Effects not performed yet.
     var pending: [Raft.Effect] = []
-    /// Syncs that run.
+    /// The fsyncs in progress.
     var syncs: [SyncMark] = []
-    /// Slices received of a snapshot.
+    /// The bytes received so far of a snapshot download.
     var download: [UInt8] = []
-    /// Highest watermark told since the start.
+    /// The last high watermark reported since the node started.
     var highWatermark = 0
-    /// The voters laid down by formatting; nil with static voters.
+    /// The bootstrap voters written by formatting, or nil with static voters.
     var formatted: VoterSet?
 
-    /// The mind's view of the disk at start.
+    /// Builds the `LogShape` for startup from the disk.
     func shape() -> LogShape {
         var log = LogShape(configuredVoters: configuration.staticVoters)
         if let formatted {
@@ -65,7 +65,7 @@ struct ToyNode {
             kraftVersions: versions)
     }
 
-    /// What a snapshot of these entries says of the voters.
+    /// Returns the voter set and kraft.version that a snapshot of these entries would contain.
     static func membership(_ entries: some Sequence<ToyEntry>) -> SnapshotMembership {
         let set = entries.reversed().first { $0.kind == .voters }
         let level = entries.reversed().first { $0.kind == .kraftVersion }
@@ -88,7 +88,7 @@ struct ToyNode {
         pending = effects
     }
 
-    /// Loses what was not synced: all of it, or a part from its end.
+    /// Crashes the node. Of the entries that were not fsynced, only the first `unsynced` survive.
     mutating func crash(keeping unsynced: Int) {
         mind = nil
         pending = []
@@ -97,7 +97,7 @@ struct ToyNode {
         disk.entries.removeSubrange(kept...)
     }
 
-    /// A node that is down loses what was durable from there on.
+    /// Simulates corruption on a stopped node by deleting its durable entries from `start` on.
     mutating func damage(from start: Int) {
         disk.entries.removeSubrange(start...)
         disk.durable = start

@@ -1,8 +1,8 @@
 import Model
 import Raft
 
-/// Plays a scenario and answers it with what really happened. Messages are delivered in the order in which
-/// they were sent; time stands still unless a command moves it.
+/// A scenario interpreter that runs the commands and returns the actual transcript. Messages are delivered in the order
+/// in which they were sent, and time advances only on command.
 struct ToyPlay {
     private var cluster = ToyCluster(voters: 1, seed: 1)
 
@@ -76,7 +76,7 @@ struct ToyPlay {
         }
     }
 
-    /// A quorum that node 1 leads since term 1; with another seed if chance wants it otherwise.
+    /// Starts a quorum in which node 1 leads term 1, trying seeds until the election has that outcome.
     private mutating func elect(voters: Int, joiners: Int? = nil, joinsByItself: Bool = false) {
         for seed in 1...200 as ClosedRange<UInt64> {
             cluster = ToyCluster(
@@ -100,13 +100,13 @@ struct ToyPlay {
         cluster.tell(node) { $0.raiseKRaftVersion(to: 1, now: $1, &$2) }
     }
 
-    /// A node that is down will listen elsewhere.
+    /// Changes the address of a stopped node.
     private mutating func move(_ node: Int) {
         cluster.nodes[node].configuration.endpoints =
             ToyCluster.voter(node + 1, isMoved: true).endpoints
     }
 
-    /// Until no message and no sync is left.
+    /// Delivers messages and completes fsyncs until none is left.
     private mutating func settle() {
         for _ in 0..<10_000 {
             if !cluster.network.isEmpty {
@@ -126,7 +126,7 @@ struct ToyPlay {
         }
     }
 
-    /// Time goes on for everybody, and what is sent arrives.
+    /// Advances time on all nodes and delivers all messages.
     private mutating func pass(_ duration: Duration) {
         let end = cluster.now + duration
         while cluster.now < end {
@@ -136,7 +136,7 @@ struct ToyPlay {
         settle()
     }
 
-    /// Time goes on, but only this node looks at the clock.
+    /// Advances time but runs only this node's timers.
     private mutating func timer(of node: Int, after duration: Duration) {
         cluster.now = cluster.now + duration
         cluster.tell(node) { $0.deadlineReached(now: $1, &$2) }

@@ -2,22 +2,23 @@ internal import Model
 internal import Records
 internal import WireMessages
 
-/// Leaves out what aborted transactions wrote, for readers of committed records (KIP-98).
+/// A filter that drops the batches of aborted transactions for `read_committed` consumers (KIP-98).
 ///
-/// A broker tells with the batches which producers' transactions among them were aborted, and from which
-/// offset on; the abort marker of a producer ends that.
+/// A fetch response lists the producer ID and first offset of each aborted transaction in the returned range. The
+/// producer's abort marker ends the transaction.
 struct AbortedFilter {
-    /// By first offset.
+    /// The aborted transactions not reached yet, in descending order of first offset.
     private var coming: [(producer: ProducerID, first: Offset)]
     private var open: Set<ProducerID> = []
 
-    /// - Parameter aborted: nil or empty if the reader wants everything.
+    /// - Parameter aborted: The response's aborted transactions. Nil or empty for `read_uncommitted`.
     init(_ aborted: [FetchResponse.AbortedTransaction]?) {
         coming = (aborted ?? []).map { (ProducerID($0.producerID), Offset($0.firstOffset)) }
         coming.sort { $0.first > $1.first }
     }
 
-    /// Whether the batch is to be left out. Batches must come in order, control batches too.
+    /// Returns true if the batch belongs to an aborted transaction. The caller must pass all batches in offset order,
+    /// including control batches.
     mutating func leavesOut(_ batch: RecordBatchView) -> Bool {
         while let next = coming.last, next.first <= batch.lastOffset {
             open.insert(next.producer)

@@ -5,7 +5,7 @@ internal import Wire
 internal import WireMessages
 
 extension ConsumerCore {
-    /// The cursors of a question that still want its answer.
+    /// Returns the indices of the request's cursors that have not been moved or unassigned since it was sent.
     private func wanted(_ asked: Asked) -> [Int] {
         asked.partitions.compactMap { entry in
             guard let index = index(of: entry.partition) else { return nil }
@@ -13,7 +13,7 @@ extension ConsumerCore {
         }
     }
 
-    // MARK: Positions
+    // MARK: ListOffsets responses
 
     mutating func offsetsFailed(
         at node: BrokerID, _ error: ClientError, metadata: inout MetadataCache, now: Instant
@@ -58,7 +58,7 @@ extension ConsumerCore {
                 continue
             }
             if result.offset < 0, reset.isByTime {
-                // No record is that young: go on at the end.
+                // No record has a timestamp at or after the target, so reset to the end of the log.
                 cursors[index].state = .awaitingOffset(.latest, isAsked: false)
                 continue
             }
@@ -67,7 +67,7 @@ extension ConsumerCore {
         }
     }
 
-    // MARK: Records
+    // MARK: Fetch responses
 
     mutating func fetchFailed(
         at node: BrokerID, _ error: ClientError, metadata: inout MetadataCache, now: Instant
@@ -95,7 +95,7 @@ extension ConsumerCore {
         }
         network.pause(node, for: answer.throttleTimeMs, now: now)
         guard answer.errorCode == .none else {
-            // An incremental fetch that the broker cannot place is asked for again as a full one.
+            // If the broker rejects the session of an incremental fetch, retry with a full fetch.
             let isSessionLost =
                 Self.sessionRefusals.contains(answer.errorCode) && sessions[node]?.isFull == false
             guard !isSessionLost else {
@@ -146,7 +146,7 @@ extension ConsumerCore {
         guard result.errorCode == .none else {
             return refused(result, for: index, metadata: &metadata, now: now)
         }
-        // What was told of it has passed.
+        // The fetch succeeded, so drop any pending error for this partition.
         failures.removeAll { $0.partition == cursors[index].partition }
         cursors[index].notBefore = .zero
         cursors[index].highWatermark = Offset(result.highWatermark)
@@ -171,8 +171,9 @@ extension ConsumerCore {
             aborted: AbortedFilter(isCommitted ? result.abortedTransactions : nil), now: now)
     }
 
-    /// The log we read from has lost records that we have read: an unclean election. We go on where the
-    /// logs part, or before it with what was not handed out yet.
+    /// Handles log truncation, which means that an unclean election lost records that the consumer has fetched. Resumes
+    /// at the divergence point or at the current position, whichever is lower. Reports an error instead if
+    /// `auto.offset.reset` is `none`.
     private mutating func truncated(_ index: Int, to offset: Offset, now: Instant) {
         guard configuration.offsetReset != .none else {
             let partition = cursors[index].partition
@@ -185,10 +186,10 @@ extension ConsumerCore {
         recount()
     }
 
-    /// Refusals that mostly pass: brokers repair damage from other replicas, and what goes wrong in one once need not
-    /// do so again. Only one that lasts is told.
+    /// Errors that are usually transient: brokers repair corrupt data from other replicas, and an internal error may
+    /// not recur. The consumer reports them only if they persist.
     private static let passing: [ErrorCode] = [.corruptMessage, .unknownServerError]
-    /// So many in a row, which take ten seconds.
+    /// The number of consecutive failures after which such an error is reported. With backoff, they take ten seconds.
     private static let passingMax = 12
 
     private mutating func refused(
@@ -200,13 +201,13 @@ extension ConsumerCore {
         let wasPreferred = cursors[index].preferredReplica != nil
         cursors[index].preferredReplica = nil
         if code == .offsetOutOfRange {
-            // A follower may only be behind; the leader knows.
+            // A preferred read replica may just be lagging. Retry at the leader.
             if wasPreferred { return }
             guard configuration.offsetReset != .none else {
                 let offset = cursors[index].fetchOffset
                 return fail(index, .offsetOutOfRange(partition, offset: offset), now: now)
             }
-            // What is buffered is still good; only where to go on is not known.
+            // The buffered records are still valid. Reset the position only after they have been returned.
             guard cursors[index].bufferedBytes == 0 else { return postpone(index, now: now) }
             return cursors[index].reset(to: configuration.offsetReset)
         }
@@ -223,7 +224,7 @@ extension ConsumerCore {
             epoch: LeaderEpoch(result.currentLeader.leaderEpoch))
     }
 
-    /// Checks the batches of an answer and puts them where they wait to be taken, up to the first that is damaged.
+    /// Validates and buffers the batches of a fetch response, up to the first corrupt batch.
     private mutating func keep(
         _ records: SharedBytes, for index: Int, highWatermark: Offset, aborted: AbortedFilter,
         now: Instant

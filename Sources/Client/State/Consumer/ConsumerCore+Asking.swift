@@ -4,19 +4,19 @@ internal import Wire
 internal import WireMessages
 
 extension ConsumerCore {
-    /// Asks for what is wanted now.
+    /// Sends the ListOffsets and Fetch requests that are due.
     mutating func advance(
         network: inout Network, metadata: inout MetadataCache, now: Instant
     ) {
         suspect(metadata: &metadata, now: now)
-        // Who may not read a topic may be allowed to at any time.
+        // Keep refreshing, because access to an unauthorized topic may be granted at any time.
         if metadata.refusedTopic != nil { metadata.requestMissing() }
         askForOffsets(network: &network, metadata: &metadata, now: now)
         guard bufferedBytes < bufferMax else { return }
         fetch(network: &network, metadata: &metadata, now: now)
     }
 
-    /// Looks at the layout again while an answer is overdue: its broker may hang.
+    /// Refreshes the metadata while a response is overdue, because the broker may be hung.
     private mutating func suspect(metadata: inout MetadataCache, now: Instant) {
         guard now >= nextSuspicion, now >= firstSuspicion else { return }
         nextSuspicion = now + patience
@@ -30,14 +30,16 @@ extension ConsumerCore {
         return first
     }
 
-    /// The leader of the partition if it may be asked now; connects to it if need be.
+    /// Returns the partition's metadata if it has a leader and is not backing off. Requests a metadata refresh if the
+    /// partition or its leader is unknown.
     private func target(
         of cursor: PartitionCursor, network: inout Network, metadata: inout MetadataCache,
         now: Instant
     ) -> PartitionView? {
         guard metadata.isKnown else { return nil }
         guard let view = metadata.partition(cursor.partition) else {
-            // A topic that was followed and is gone comes back with the next look at the layout, or never.
+            // Do not force a refresh for a followed topic that has disappeared. The periodic refresh finds it if it
+            // returns.
             if followed == nil || metadata.topics[cursor.partition.topic] != nil {
                 metadata.requestMissing()
             }
@@ -51,7 +53,7 @@ extension ConsumerCore {
         return view
     }
 
-    // MARK: Positions
+    // MARK: ListOffsets requests
 
     private mutating func askForOffsets(
         network: inout Network, metadata: inout MetadataCache, now: Instant
@@ -127,7 +129,7 @@ extension ConsumerCore {
             }, suspicion: now + configuration.maxWait + patience)
     }
 
-    // MARK: Records
+    // MARK: Fetch requests
 
     private mutating func fetch(
         network: inout Network, metadata: inout MetadataCache, now: Instant
@@ -150,12 +152,13 @@ extension ConsumerCore {
         for node in nodes {
             fetch(byNode[node] ?? [], from: node, network: &network, metadata: metadata, now: now)
         }
-        // The first partitions of a request get most of a full answer: others shall be first next time. Not
-        // before all nodes are asked, for cursors go by their place here.
+        // Rotate the cursors for fairness, because the first partitions of a request get most of a full response.
+        // Rotate only after all requests are built, because `byNode` holds cursor indices.
         if !nodes.isEmpty, cursors.count > 1 { cursors.append(cursors.removeFirst()) }
     }
 
-    /// Whom to ask for the records of a partition; nil for now if the leader has named a replica that we do not know.
+    /// Returns the broker to fetch a partition from: the preferred read replica or the leader. Returns nil if the
+    /// preferred read replica is missing from the metadata.
     private mutating func source(
         of index: Int, leader: BrokerID, metadata: inout MetadataCache, now: Instant
     ) -> BrokerID? {
@@ -165,7 +168,7 @@ extension ConsumerCore {
             return leader
         }
         guard metadata.nodes.contains(where: { $0.id == preferred.node }) else {
-            // It has come back since we last asked who there is: the leader would only name it again.
+            // The replica has returned since the last metadata refresh. The leader would only redirect to it again.
             cursors[index].preferredReplica = nil
             metadata.requestUpdate()
             postpone(index, now: now)
@@ -178,7 +181,7 @@ extension ConsumerCore {
         _ indices: [Int], from node: BrokerID, network: inout Network, metadata: MetadataCache,
         now: Instant
     ) {
-        // From version 12 on the leader itself compares our past with its own.
+        // From version 12, the leader detects log divergence from the last fetched epoch in the request.
         let comparesEpochs = (network.versions(of: node)?[.fetch]?.upperBound ?? 0) >= 12
         var wanted: [FetchSession.Entry] = []
         for index in indices {
@@ -190,7 +193,7 @@ extension ConsumerCore {
                     partition: cursor.partition,
                     topicID: metadata.topics[cursor.partition.topic]?.id ?? .zero,
                     currentEpoch: view?.leaderEpoch ?? .none, offset: cursor.fetchOffset,
-                    // A near replica that is behind would take our past for one that it lost.
+                    // Send the epoch only to the leader. A lagging follower would wrongly report divergence.
                     lastEpoch: comparesEpochs && node == view?.leader ? cursor.fetchEpoch : .none,
                     bytesMax: configuration.partitionMaxBytes))
         }
@@ -252,9 +255,9 @@ extension ConsumerCore {
         return topics
     }
 
-    // MARK: Time
+    // MARK: Deadlines
 
-    /// When `advance` is due without an event.
+    /// Returns the time at which `advance` must run if no event arrives first.
     mutating func nextDeadline(now: Instant) -> Instant {
         var next = max(firstSuspicion, nextSuspicion)
         for cursor in cursors where cursor.notBefore > now { next = min(next, cursor.notBefore) }

@@ -1,9 +1,9 @@
 internal import Model
 
-// What a group does with its member's partitions.
+// Operations that `GroupCore` performs on the consumer's partitions.
 
 extension ConsumerCore {
-    /// The application asks for more: it is done with what it was handed.
+    /// Marks all returned records as processed, because the application has polled again.
     mutating func applicationAsks() {
         for index in cursors.indices {
             cursors[index].consumed = cursors[index].position
@@ -11,8 +11,8 @@ extension ConsumerCore {
         }
     }
 
-    /// Neither fetches nor hands out these any more; what is buffered is dropped. Others that were held go on where
-    /// they stand.
+    /// Stops fetching and returning records for these partitions ahead of their revocation, and drops their buffered
+    /// records. Other previously held partitions resume at their positions.
     mutating func hold(_ partitions: [TopicPartition]) {
         let held = Set(partitions)
         var isChanged = false
@@ -29,7 +29,7 @@ extension ConsumerCore {
         recount()
     }
 
-    /// Whether the application has finished everything it was handed of these.
+    /// Returns true if the application has processed all returned records of these partitions.
     func isDone(with partitions: [TopicPartition]) -> Bool {
         let wanted = Set(partitions)
         return cursors.allSatisfy { cursor in
@@ -38,7 +38,7 @@ extension ConsumerCore {
         }
     }
 
-    /// Reads these no more.
+    /// Removes these partitions from the assignment.
     mutating func release(_ partitions: Set<TopicPartition>, metadata: inout MetadataCache) {
         let before = Set(cursors.map(\.partition.topic))
         cursors.removeAll { partitions.contains($0.partition) }
@@ -49,7 +49,8 @@ extension ConsumerCore {
         for topic in before.subtracting(kept).sorted() { metadata.forget(topic) }
     }
 
-    /// Reads these too, as soon as their place is known and, if somebody listens, has been heard of.
+    /// Adds these partitions to the assignment. Fetching starts once their committed offsets are known and the
+    /// listener, if any, has handled the `assigned` event.
     mutating func add(
         _ partitions: [TopicPartition], isUnannounced: Bool, metadata: inout MetadataCache
     ) {
@@ -61,12 +62,13 @@ extension ConsumerCore {
         for topic in Set(partitions.map(\.topic)).sorted() { metadata.want(topic) }
     }
 
-    /// Whoever listens has heard of everything.
+    /// Allows fetching from newly assigned partitions after the listener has handled the event.
     mutating func announced() {
         for index in cursors.indices { cursors[index].isUnannounced = false }
     }
 
-    /// Begins at the committed offset, if there is one and the application has not sought elsewhere.
+    /// Initializes the position from the committed offset, or by `auto.offset.reset` if there is none. Does nothing if
+    /// the application has already called `seek`.
     mutating func place(_ partition: TopicPartition, at offset: CommittedOffset?) {
         guard let index = index(of: partition), cursors[index].state == .awaitingPlace else {
             return
@@ -79,12 +81,12 @@ extension ConsumerCore {
         cursors[index].consumedEpoch = offset.leaderEpoch
     }
 
-    /// Where the application is done, in these.
+    /// Returns the offsets up to which the application has processed these partitions.
     func consumed(_ partitions: [TopicPartition]) -> [TopicPartition: CommittedOffset] {
         places(partitions) { ($0.consumed, $0.consumedEpoch) }
     }
 
-    /// Where the application will be done once it has finished what it was handed.
+    /// Returns the current positions of these partitions, which include returned records that may not be processed yet.
     func handedOut(_ partitions: [TopicPartition]) -> [TopicPartition: CommittedOffset] {
         places(partitions) { ($0.position, $0.positionEpoch) }
     }
@@ -104,7 +106,7 @@ extension ConsumerCore {
 }
 
 extension OffsetReset {
-    /// Whether it is told by a time.
+    /// True if the reset target is a timestamp or a duration.
     var isByTime: Bool {
         switch self {
         case .timestamp, .byDuration: true

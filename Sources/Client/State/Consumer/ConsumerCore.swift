@@ -4,17 +4,17 @@ internal import Records
 internal import Wire
 internal import WireMessages
 
-/// What a consumer decides: which broker is asked for what, and where to go on after a failure.
+/// The consumer's fetch state machine. It tracks positions, builds Fetch and ListOffsets requests and recovers from
+/// their errors. It corresponds to Kafka's `Fetcher` and `SubscriptionState`.
 ///
-/// Each broker has at most one fetch under way, for all partitions it leads that want records. A partition
-/// wants none while it is paused, while its buffer is full, or while its position is being looked for.
-/// What comes waits in `chunks` until it is taken, which bounds memory: `bufferMax` bytes, plus one answer
-/// per broker.
+/// At most one fetch is in flight per broker, covering all its fetchable partitions. A partition is not fetchable while
+/// it is paused, its buffer is full or its position is being looked up. Fetched data stays in `chunks` until the
+/// application polls. Memory is bounded by `bufferMax` bytes plus one response per broker.
 struct ConsumerCore {
-    /// A question under way, with the generations its partitions had.
+    /// An in-flight request, with each partition's cursor generation at the time it was sent.
     struct Asked {
         let partitions: [(partition: TopicPartition, generation: Int)]
-        /// When the answer is taken for overdue.
+        /// The time at which the response becomes overdue and triggers a metadata refresh.
         let suspicion: Instant
     }
 
@@ -22,25 +22,25 @@ struct ConsumerCore {
     let retry: Backoff
     let preferredReplicaMax: Duration
     let patience: Duration
-    /// No new question about the layout for the sake of overdue answers before then.
+    /// The earliest time at which an overdue response may trigger another metadata refresh.
     var nextSuspicion = Instant.zero
-    /// In the order of assignment, turned by one with each fetch so that all get their turn.
+    /// The assigned partitions. The array is rotated by one after each round of fetches for fairness.
     var cursors: [PartitionCursor] = []
     var fetches: [BrokerID: Asked] = [:]
     var sessions: [BrokerID: FetchSession] = [:]
     var offsetQuestions: [BrokerID: Asked] = [:]
     var chunks: [(generation: Int, chunk: FetchedChunk)] = []
     var bufferedBytes = 0
-    /// What whoever polls is to be told, with the partition that it is about: one at a time of each.
+    /// The errors that polls will throw, at most one per partition. A nil partition marks a general error.
     var failures: [(partition: TopicPartition?, error: ClientError)] = []
     var random: PRNG
     private var cursorCount = 0
-    /// Topics of which every partition is read, without a group.
+    /// The topics whose partitions are all read without a group. Set by `follow`.
     private(set) var followed: SubscribedTopics?
-    /// The wall clock as of the last turn, for positions that are told by time.
+    /// The wall-clock time of the last loop iteration, used to resolve time-based start positions.
     var wallTime = Timestamp(0)
 
-    /// Bytes that may wait to be taken before fetching stops.
+    /// The number of buffered bytes at which fetching stops.
     var bufferMax: Int { configuration.maxBytes }
 
     init(_ configuration: ConsumerConfiguration, client: ClientConfiguration, random: PRNG) {
@@ -55,9 +55,9 @@ struct ConsumerCore {
         cursors.firstIndex { $0.partition == partition }
     }
 
-    // MARK: What the user wants
+    // MARK: Application operations
 
-    /// Reads these partitions and no others. Partitions read before keep their place.
+    /// Replaces the assignment. A previously assigned partition keeps its position if its start is `current`.
     mutating func assign(
         _ assignment: [(partition: TopicPartition, start: StartPosition)],
         metadata: inout MetadataCache
@@ -86,7 +86,7 @@ struct ConsumerCore {
         }
     }
 
-    /// Reads all partitions of these topics from where `offsetReset` tells, those that come later too.
+    /// Reads all current and future partitions of these topics, starting at `offsetReset`.
     mutating func follow(_ topics: SubscribedTopics, metadata: inout MetadataCache) {
         assign([], metadata: &metadata)
         followed = topics
@@ -97,8 +97,8 @@ struct ConsumerCore {
         layoutChanged(metadata)
     }
 
-    /// Topics that are followed, or partitions of them, may have come. One that is gone keeps its place: it may be
-    /// missing for a moment only.
+    /// Adds cursors for new partitions of the followed topics. A partition that has disappeared keeps its position,
+    /// because it may be missing only briefly.
     mutating func layoutChanged(_ metadata: MetadataCache) {
         guard let followed else { return }
         let known = Set(cursors.map(\.partition))
@@ -111,7 +111,8 @@ struct ConsumerCore {
         }
     }
 
-    /// Gives a cursor generations that none had before it: what was asked for its predecessor does not count.
+    /// Gives a new cursor a unique range of generations, so that responses for an earlier cursor of the same partition
+    /// are ignored.
     mutating func new(_ cursor: PartitionCursor) -> PartitionCursor {
         var cursor = cursor
         cursorCount += 1
@@ -119,7 +120,7 @@ struct ConsumerCore {
         return cursor
     }
 
-    /// Goes on elsewhere. False if the partition is not assigned.
+    /// Moves the position in a partition and drops its buffered records. Returns false if it is not assigned.
     mutating func seek(_ partition: TopicPartition, to start: StartPosition) -> Bool {
         guard let index = index(of: partition) else { return false }
         switch start {
@@ -133,7 +134,7 @@ struct ConsumerCore {
         return true
     }
 
-    /// Hands out again what the application was handed from these places on.
+    /// Rewinds each partition to the given offset, so that the records from there on are returned again.
     mutating func giveBack(from places: [TopicPartition: Offset]) {
         for (partition, offset) in places {
             guard let position = position(of: partition), offset < position else { continue }
@@ -141,24 +142,24 @@ struct ConsumerCore {
         }
     }
 
-    /// Stops or resumes fetching. What is buffered is still handed out. False if it is not assigned.
+    /// Pauses or resumes fetching. Buffered records are still returned. Returns false if the partition is not assigned.
     mutating func setPaused(_ partition: TopicPartition, _ isPaused: Bool) -> Bool {
         guard let index = index(of: partition) else { return false }
         cursors[index].isPaused = isPaused
         return true
     }
 
-    /// The next offset to be handed out, nil if not (yet) known.
+    /// Returns the offset of the next record to return to the application, or nil if it is unknown.
     func position(of partition: TopicPartition) -> Offset? {
         guard let index = index(of: partition), cursors[index].position != .none else { return nil }
         return cursors[index].position
     }
 
-    // MARK: Handing out
+    // MARK: Returning records
 
     var hasNews: Bool { !chunks.isEmpty || !failures.isEmpty }
 
-    /// The oldest failure before which nothing waits to be taken, once.
+    /// Removes and returns the oldest error whose partition has no buffered records.
     mutating func takeFailure() -> ClientError? {
         guard !failures.isEmpty else { return nil }
         let waiting = Set(chunks.map(\.chunk.partition))
@@ -166,7 +167,7 @@ struct ConsumerCore {
         return index.map { failures.remove(at: $0).error }
     }
 
-    /// Takes what has been fetched, in order of arrival, about `limit` bytes of it.
+    /// Removes and returns about `limit` bytes of fetched data in arrival order, and advances the positions.
     mutating func take(atMost limit: Int = .max) -> [FetchedChunk] {
         var taken: [FetchedChunk] = []
         var size = 0
@@ -202,21 +203,21 @@ struct ConsumerCore {
 
     // MARK: Failures
 
-    /// The partition waits before it is asked for again.
+    /// Backs off before the next request for the partition.
     mutating func postpone(_ index: Int, now: Instant) {
         cursors[index].failures += 1
         let pause = retry.pause(after: cursors[index].failures, using: &random)
         cursors[index].notBefore = now + pause
     }
 
-    /// Tells whoever polls. The partition is tried again after a pause, and told of again: it may be only for now
-    /// that it is damaged, or nobody may read it.
+    /// Reports an error to the next poll and retries the partition after a backoff, because corruption or an
+    /// authorization failure may be temporary. Each failed retry reports the error again.
     mutating func fail(_ index: Int, _ error: ClientError, now: Instant) {
         postpone(index, now: now)
         tell(error, of: cursors[index].partition)
     }
 
-    /// Keeps a failure for whoever polls next, in place of an older one about the same.
+    /// Stores an error for the next poll, replacing any older error for the same partition.
     mutating func tell(_ error: ClientError, of partition: TopicPartition? = nil) {
         if let index = failures.firstIndex(where: { $0.partition == partition }) {
             failures[index].error = error

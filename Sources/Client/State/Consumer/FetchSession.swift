@@ -1,46 +1,46 @@
 internal import Model
 internal import WireMessages
 
-/// What one broker remembers of this consumer's fetches, so that a request names only what has changed
-/// (KIP-227, protocol.md §7).
+/// The client side of an incremental fetch session with one broker (KIP-227). Requests in a session list only the
+/// partitions that have changed. It corresponds to Kafka's `FetchSessionHandler`.
 ///
 ///     none ──full fetch, epoch 0──► open, epoch 1 ──incremental──► epoch 2 … wraps to 1
 ///      ▲                                │
-///      └──────── failed, refused ───────┘   (the next fetch is full and closes the old session)
+///      └──────── failed, rejected ──────┘   (the next fetch is full and closes the old session)
 struct FetchSession: Sendable {
-    /// A partition of a fetch.
+    /// The fetch parameters of one partition.
     struct Entry: Hashable, Sendable {
         let partition: TopicPartition
         let topicID: TopicID
         let currentEpoch: LeaderEpoch
         let offset: Offset
-        /// `.none` where the broker does not compare it.
+        /// The last fetched epoch, or `.none` if the broker should not check for divergence.
         let lastEpoch: LeaderEpoch
         let bytesMax: Int
     }
 
-    /// What a request says.
+    /// The session fields and partitions of one Fetch request.
     struct Request: Hashable, Sendable {
         let sessionID: Int32
         let epoch: Int32
         let named: [Entry]
-        /// No longer wanted, ascending.
+        /// The partitions to remove from the session, in ascending order.
         let forgotten: [Entry]
     }
 
     private var id: Int32 = 0
-    /// 0: the next fetch is full and asks for a session.
+    /// The session epoch. 0 means that the next fetch is a full fetch that creates a session.
     private var epoch: Int32 = 0
     private var known: [TopicPartition: Entry] = [:]
 
     init() {}
 
-    /// Whether the request under way, or to come, is a full one.
+    /// True if the in-flight or next request is a full fetch.
     var isFull: Bool { epoch == 0 }
 
-    /// The request for these partitions.
+    /// Builds the next request for these partitions and updates the session's partition set.
     mutating func next(_ wanted: [Entry]) -> Request {
-        // A topic made anew under its name is another topic to the session.
+        // A recreated topic has a new topic ID, which requires a new session.
         let isChanged = wanted.contains { entry in
             known[entry.partition].map { $0.topicID != entry.topicID } ?? false
         }
@@ -58,7 +58,8 @@ struct FetchSession: Sendable {
         return Request(sessionID: id, epoch: epoch, named: named, forgotten: forgotten)
     }
 
-    /// An answer came; `id` is what it carries, 0 if the broker keeps no session for us.
+    /// Advances the epoch after a response. `answered` is the response's session ID, or 0 if the broker created no
+    /// session.
     mutating func answered(_ answered: Int32) {
         guard answered != 0 else {
             self = FetchSession()
@@ -68,12 +69,12 @@ struct FetchSession: Sendable {
         epoch = epoch == .max ? 1 : epoch + 1
     }
 
-    /// No answer came: what the broker knows is not known.
+    /// Forces a full fetch after a failed request, because the broker's session state is unknown.
     mutating func failed() {
         epoch = 0
         known = [:]
     }
 
-    /// The broker does not know the session any more.
+    /// Discards the session after the broker rejected it.
     mutating func refused() { self = FetchSession() }
 }

@@ -2,26 +2,26 @@ internal import Bytes
 public import Model
 public import Records
 
-/// What one answer brought of one partition: whole batches, checked and without control batches.
+/// One partition's data from one fetch response: whole, validated batches without control batches.
 public struct FetchedChunk: Sendable {
     public let partition: TopicPartition
-    /// Records below it are in the first batch because it begins earlier, and are to be passed over.
+    /// The first offset to return. The first batch may start earlier; its records below this offset are skipped.
     public let firstOffset: Offset
     public let batches: [RecordBatchView]
-    /// Where the partition goes on.
+    /// The consumer's position after this chunk.
     public let nextOffset: Offset
-    /// The epoch of the last batch, `.none` if there was none.
+    /// The leader epoch of the last batch, or `.none` if there was no batch.
     public let lastEpoch: LeaderEpoch
     public let highWatermark: Offset
-    /// Bytes of the batches.
+    /// The total size of the batches in bytes.
     public let size: Int
 
-    /// Hands out the records, in order.
+    /// Decodes the records and calls `body` for each in offset order. Throws `damagedBatch` at a corrupt batch.
     public func forEachRecord(_ body: (ConsumerRecord) -> Void) throws(ClientError) {
         for batch in batches { try forEachRecord(of: batch, body) }
     }
 
-    /// Hands out the records of one of the batches, for those who go on behind a damaged one.
+    /// Decodes the records of a single batch, which lets a caller continue after a corrupt batch.
     public func forEachRecord(
         of batch: RecordBatchView, _ body: (ConsumerRecord) -> Void
     ) throws(ClientError) {
@@ -41,7 +41,7 @@ public struct FetchedChunk: Sendable {
         }
     }
 
-    /// How many records there are and how many bytes their keys and values take, for those who only count.
+    /// Returns the number of records and the total size of their keys and values in bytes.
     public func measure() throws(ClientError) -> (records: Int64, bytes: Int64) {
         var found = (records: Int64(0), bytes: Int64(0))
         try forEachRecord { record in

@@ -1,57 +1,57 @@
 internal import Bytes
 internal import Model
 
-/// Where a consumer stands in one partition.
+/// The consumer's position and fetch state for one partition.
 ///
 ///     awaitingPlace ──committed offset──► fetching      (a member of a group begins here)
 ///           │ none
 ///           ▼
-///     awaitingOffset ──ListOffsets answered──► fetching ──offset out of range──► awaitingOffset
+///     awaitingOffset ──ListOffsets response──► fetching ──offset out of range──► awaitingOffset
 ///                                                ▲
 ///                                                └─ seek, truncation
 ///
-/// What fails stays where it is and is tried again after a pause.
+/// After an error, the cursor keeps its state and the request is retried after a backoff.
 struct PartitionCursor: Sendable {
     enum State: Hashable, Sendable {
-        /// The group will tell the committed offset.
+        /// The cursor waits for the group's committed offset.
         case awaitingPlace
-        /// The position is to be found by asking; `isAsked` while the question is out.
+        /// The cursor waits for a ListOffsets lookup. `isAsked` is true while the request is in flight.
         case awaitingOffset(OffsetReset, isAsked: Bool)
         case fetching
     }
 
     let partition: TopicPartition
     var state: State
-    /// The next offset to ask for: ahead of `position` by what is buffered.
+    /// The next offset to fetch. It is ahead of `position` by the buffered records.
     var fetchOffset: Offset
-    /// The epoch of the record before `fetchOffset`: by it a leader sees that our past is not its past
-    /// (KIP-320, KIP-595).
+    /// The leader epoch of the record before `fetchOffset`. The leader uses it to detect log divergence (KIP-320,
+    /// KIP-595).
     var fetchEpoch = LeaderEpoch.none
-    /// The next offset to hand out; `.none` while it is not known.
+    /// The next offset to return to the application, or `.none` while it is unknown.
     var position: Offset
     var isPaused = false
-    /// About to be given up: neither fetched nor handed out any more.
+    /// True while the partition is being revoked. Its records are neither fetched nor returned.
     var isHeld = false
-    /// Whoever listens to the group has yet to hear that it is assigned.
+    /// True until the rebalance listener has handled this partition's `assigned` event.
     var isUnannounced = false
-    /// Whether records have been handed out since it was placed.
+    /// True if records have been returned to the application since the last seek or reset.
     var wasHandedOut = false
     /// The epoch of the record before `position`.
     var positionEpoch = LeaderEpoch.none
-    /// The place up to which the application is done: where it stood when it last asked for more.
+    /// The offset up to which the application has processed records: the position at the start of its last poll.
     var consumed = Offset.none
     var consumedEpoch = LeaderEpoch.none
-    /// Raised by each seek: what was asked for before does not count any more.
+    /// A counter that each seek increments, so that responses to earlier requests are ignored.
     var generation = 0
-    /// Nothing is asked for before then, unless the leader has changed since.
+    /// The end of the retry backoff. A leader change ends the backoff early.
     var notBefore = Instant.zero
     var triedEpoch = LeaderEpoch.none
     var failures = 0
-    /// Bytes fetched and not yet handed out.
+    /// The number of bytes fetched but not yet returned to the application.
     var bufferedBytes = 0
     var highWatermark = Offset.none
     var logStartOffset = Offset.none
-    /// A near replica to fetch from, and until when (KIP-392).
+    /// The preferred read replica and the time at which the preference expires (KIP-392).
     var preferredReplica: (node: BrokerID, until: Instant)?
 
     init(_ partition: TopicPartition, at start: OffsetReset) {
@@ -68,7 +68,7 @@ struct PartitionCursor: Sendable {
         position = offset
     }
 
-    /// A partition of the group, for which `place` or a seek comes.
+    /// Creates a cursor for a group-assigned partition. `place` or a seek sets its position later.
     init(awaitingPlaceIn partition: TopicPartition) {
         self.partition = partition
         state = .awaitingPlace
@@ -76,7 +76,7 @@ struct PartitionCursor: Sendable {
         position = .none
     }
 
-    /// Goes on at `offset`, whose predecessor's epoch is not known.
+    /// Moves the position to `offset`. The leader epoch of the preceding record becomes unknown.
     mutating func seek(to offset: Offset) {
         generation += 1
         wasHandedOut = false
@@ -89,8 +89,8 @@ struct PartitionCursor: Sendable {
         notBefore = .zero
     }
 
-    /// What was fetched and not handed out is to be fetched again. What is on its way does not count, for it begins
-    /// behind what was dropped.
+    /// Rewinds `fetchOffset` to `position`, so that dropped records are fetched again. Also invalidates any in-flight
+    /// fetch, because it starts after the dropped records.
     mutating func dropFetched() {
         guard position != .none else { return }
         generation += 1
@@ -109,13 +109,13 @@ struct PartitionCursor: Sendable {
         bufferedBytes = 0
     }
 
-    /// Whether records are to be fetched, with fewer than `limit` bytes waiting here to be handed out.
+    /// Returns true if the partition is fetchable and has fewer than `limit` bytes buffered.
     func wantsRecords(below limit: Int) -> Bool {
         guard case .fetching = state, !isPaused, !isHeld, !isUnannounced else { return false }
         return bufferedBytes < limit
     }
 
-    /// Whether something may be asked for it now.
+    /// Returns true if the backoff has ended or the leader has changed.
     func isReady(leaderEpoch: LeaderEpoch, now: Instant) -> Bool {
         now >= notBefore || leaderEpoch > triedEpoch
     }

@@ -3,8 +3,8 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// Where the coordinator of a group is, and when any broker is to be asked for it: while it is not known, and while it
-/// owes an answer for long, for it may hang, and another may have taken its place.
+/// The state machine for discovering a group's coordinator. It sends FindCoordinator while the coordinator is unknown,
+/// and also while a coordinator response is overdue, because the coordinator may be hung and may have been replaced.
 struct CoordinatorSearch: Sendable {
     enum Place: Hashable, Sendable {
         case unknown(notBefore: Instant)
@@ -17,11 +17,12 @@ struct CoordinatorSearch: Sendable {
     private let patience: Duration
     private(set) var place: Place = .unknown(notBefore: .zero)
     private var failures = 0
-    /// Who was asked last.
+    /// The server that received the last FindCoordinator request.
     private var adviser: ServerAddress?
-    /// Whose advice came to nothing: it may be cut off from the others, who know better.
+    /// The server whose last FindCoordinator result proved useless. It is avoided, because it may be partitioned from
+    /// the cluster.
     private var doubted: ServerAddress?
-    /// No new question for the sake of an overdue answer before then.
+    /// The earliest time at which an overdue response may trigger another FindCoordinator request.
     private var nextSuspicion = Instant.zero
 
     init(_ groupID: Identifier, client: ClientConfiguration) {
@@ -30,10 +31,10 @@ struct CoordinatorSearch: Sendable {
         patience = client.patience
     }
 
-    /// The question that is due now, and for whom.
+    /// Returns a FindCoordinator request and its destination if one is due.
     ///
-    /// - Parameter overdue: when an answer of the known coordinator is taken for overdue; `distantFuture` if it
-    ///   owes none, or if the question is out already.
+    /// - Parameter overdue: The time at which a response from the known coordinator becomes overdue. Pass
+    ///   `distantFuture` if no response is pending or FindCoordinator is already in flight.
     mutating func question(
         overdue: Instant, network: inout Network, now: Instant
     ) -> (request: OutgoingRequest, peer: Peer)? {
@@ -41,7 +42,7 @@ struct CoordinatorSearch: Sendable {
         case .unknown(let notBefore):
             guard now >= notBefore else { return nil }
         case .asking(let since):
-            // Who was asked may hang too.
+            // The server that received the request may be hung too, so resend after `patience`.
             guard now >= since + patience else { return nil }
         case .known:
             guard now >= max(overdue, nextSuspicion) else { return nil }
@@ -58,7 +59,7 @@ struct CoordinatorSearch: Sendable {
         return (OutgoingRequest(request, versions: 4...6), peer)
     }
 
-    /// When `question` may have an answer without an event.
+    /// Returns the next time at which `question` may return a request if no event arrives first.
     func deadline(overdue: Instant, network: Network, now: Instant) -> Instant {
         switch place {
         case .unknown(let notBefore):
@@ -69,7 +70,7 @@ struct CoordinatorSearch: Sendable {
         }
     }
 
-    /// Takes an answer over. Returns why no coordinator will have this group, if that is what it says.
+    /// Applies a FindCoordinator response. Returns the response's error if it is not retriable.
     mutating func answered(
         version: Int16, body: SharedBytes, network: inout Network, now: Instant,
         random: inout PRNG
@@ -87,7 +88,7 @@ struct CoordinatorSearch: Sendable {
             return nil
         }
         guard found.errorCode == .none, let port = UInt16(exactly: found.port), port > 0 else {
-            // A coordinator that is known and silent may still come back.
+            // Keep a known but unresponsive coordinator, because it may recover.
             if case .known = place {} else { lost(now: now, random: &random) }
             guard found.errorCode != .none, found.errorCode.advice == .fail else { return nil }
             return .refused(found.errorCode, message: found.errorMessage)
@@ -100,12 +101,12 @@ struct CoordinatorSearch: Sendable {
         return nil
     }
 
-    /// The question had no answer.
+    /// Handles a FindCoordinator request that got no response.
     mutating func failed(now: Instant, random: inout PRNG) {
         if case .asking = place { lost(now: now, random: &random) }
     }
 
-    /// The coordinator is not where it was, or not any more.
+    /// Marks the coordinator as unknown and schedules rediscovery after a backoff.
     mutating func lost(now: Instant, random: inout PRNG) {
         if case .unknown(let notBefore) = place, notBefore > now { return }
         failures += 1
@@ -113,6 +114,6 @@ struct CoordinatorSearch: Sendable {
         place = .unknown(notBefore: now + retry.pause(after: failures, using: &random))
     }
 
-    /// The coordinator has answered something.
+    /// Resets the backoff after any response from the coordinator.
     mutating func served() { failures = 0 }
 }

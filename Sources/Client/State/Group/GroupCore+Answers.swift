@@ -2,7 +2,7 @@ internal import Bytes
 internal import Model
 
 extension GroupCore {
-    /// An answer to one of the group's questions.
+    /// Dispatches the response to a group request.
     mutating func answered(
         _ question: GroupQuestion, membership: Int, version: Int16, body: SharedBytes,
         network: inout Network, consumer: inout ConsumerCore, metadata: inout MetadataCache,
@@ -48,7 +48,7 @@ extension GroupCore {
         }
     }
 
-    /// An answer that does not follow the protocol will not do so the next time.
+    /// Fails the operation without a retry, because the next response would be malformed too.
     private mutating func malformed(
         _ question: GroupQuestion, _ error: DecodeError, _ consumer: inout ConsumerCore,
         _ metadata: inout MetadataCache

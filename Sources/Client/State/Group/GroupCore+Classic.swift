@@ -4,20 +4,21 @@ internal import Wire
 internal import WireMessages
 
 extension GroupCore {
-    /// A classic member's round of joining.
+    /// A classic member's state for one JoinGroup and SyncGroup round.
     struct Round {
-        /// The group rebalances again, or the subscription changed: this round's assignment is not the last.
+        /// True if the member must rejoin after this round, because the group is rebalancing again or the subscription
+        /// has changed.
         var isStale = false
-        /// The members to share out to, if this one was elected.
+        /// The group's members. Set only if this member is the group leader.
         var members: [GroupMember] = []
         var assignor: Assignor = .range
         var protocolName: Identifier = ""
-        /// Topics that any member reads: the leader looks after their layout.
+        /// All topics that any member subscribes to. The group leader watches their metadata.
         var leaderTopics: [Identifier] = []
-        /// What the leader shared out, and where its replicas are.
+        /// The partition counts and replica racks on which the group leader based its assignment.
         var counts: [Identifier: Int32] = [:]
         var racks: [Identifier: [Set<Identifier>]] = [:]
-        /// Topics a pattern matched when this member joined.
+        /// The topics that the subscription matched when this member joined.
         var matched: [Identifier] = []
     }
 
@@ -46,8 +47,8 @@ extension GroupCore {
         }
     }
 
-    /// Before it joins, an eager member gives everything up; a cooperative one only what it does not read
-    /// any more.
+    /// Revokes partitions before a join. An eager member revokes all partitions. A cooperative member revokes only
+    /// those of topics it no longer subscribes to.
     mutating func prepare() {
         phase = .preparing
         guard change == nil else { return }
@@ -118,7 +119,7 @@ extension GroupCore {
         try lead(answer, &metadata)
     }
 
-    /// Elected: reads what the members want.
+    /// Decodes the members' subscriptions after this member was elected group leader.
     private mutating func lead(
         _ answer: JoinGroupResponse, _ metadata: inout MetadataCache
     ) throws(DecodeError) {
@@ -139,7 +140,7 @@ extension GroupCore {
         phase = .assigning
     }
 
-    /// The leader shares out once it knows, of every topic, how many partitions it has or that there is none.
+    /// Computes and sends the leader's assignment once every subscribed topic has metadata or a topic error.
     private mutating func shareOut(
         _ network: inout Network, _ metadata: MetadataCache, now: Instant
     ) {
@@ -163,7 +164,7 @@ extension GroupCore {
         return counts
     }
 
-    /// Racks count where any member tells its own.
+    /// Returns the replica racks of each partition, or an empty dictionary if no member reports a rack.
     private func racks(_ metadata: MetadataCache) -> [Identifier: [Set<Identifier>]] {
         guard round.members.contains(where: { $0.rack != nil }) else { return [:] }
         var racks: [Identifier: [Set<Identifier>]] = [:]
@@ -212,13 +213,13 @@ extension GroupCore {
         let target = try ConsumerProtocol.partitions(answer.assignment)
         phase = .stable
         nextHeartbeat = now + configuration.heartbeatInterval
-        // Who gives something up joins again at once, so that it can go to its new owner (KIP-429).
+        // A member that revokes partitions rejoins immediately, so that they can be assigned to new owners (KIP-429).
         let givesUp = owned.contains { !target.contains($0) }
         if round.isStale || (givesUp && isCooperative) { round.isStale = true }
         begin(Change(target: target))
     }
 
-    // MARK: Staying
+    // MARK: Heartbeats and errors
 
     private mutating func heartbeat(_ network: inout Network, now: Instant) {
         guard now >= nextHeartbeat, canAsk(.heartbeat), epoch >= 0 else { return }
@@ -242,7 +243,7 @@ extension GroupCore {
         classicRefused(answer.errorCode, nil, &network, &consumer, &metadata, now: now)
     }
 
-    /// What a refusal of any of the member's questions means.
+    /// Handles an error code in any response of the classic group protocol.
     mutating func classicRefused(
         _ code: ErrorCode, _ message: String?, _ network: inout Network,
         _ consumer: inout ConsumerCore, _ metadata: inout MetadataCache, now: Instant
@@ -270,8 +271,8 @@ extension GroupCore {
         }
     }
 
-    /// The layout changed: topics came that a pattern matches, or partitions that the leader has not shared
-    /// out, or replicas are in other racks. The group joins again.
+    /// Triggers a rejoin if new metadata changes the topics that the pattern matches or, on the group leader, the
+    /// partition counts or replica racks.
     mutating func layoutChanged(_ metadata: MetadataCache) {
         guard isClassic, phase == .stable, let topics else { return }
         var isChanged = false

@@ -3,15 +3,15 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// Offsets on their way to the coordinator.
+/// A queued or in-flight offset commit.
 struct Commit {
-    /// Who wants to know what came of it.
+    /// The origin of a commit, which determines how its result is reported.
     enum Owner: Hashable, Sendable {
-        /// An application that waits, by the number it was given.
+        /// The application waits for the result under this operation ID.
         case waiting(UInt64)
-        /// Nobody: a failure becomes an event.
+        /// An automatic or asynchronous commit. A failure becomes a `commitFailed` event.
         case background
-        /// Part of giving partitions up.
+        /// The commit that precedes a partition revocation.
         case leaving
     }
 
@@ -25,13 +25,13 @@ struct Commit {
     var lastFailure: String?
 }
 
-/// Committed offsets to be read.
+/// A queued or in-flight fetch of committed offsets.
 struct OffsetQuestion {
     let id: UInt64
-    /// The number of the application's wish; nil for places to begin at.
+    /// The application's operation ID, or nil if the fetch initializes newly assigned partitions.
     let user: UInt64?
     let partitions: [TopicPartition]
-    /// Nil for places to begin at, which are asked for as long as it takes.
+    /// The deadline, or nil if the fetch initializes newly assigned partitions. Such a fetch is retried indefinitely.
     let deadline: Instant?
     var notBefore = Instant.zero
     var failures = 0
@@ -40,11 +40,11 @@ struct OffsetQuestion {
 // MARK: - Committing
 
 extension GroupCore {
-    /// Commits that may wait; more are refused.
+    /// The maximum number of pending commits. Further commits fail.
     static let commitsMax = 1_000
 
-    /// Where the application will be done once it has finished what it was handed, but for what it has not looked at,
-    /// from `unread` on.
+    /// Returns the positions of the owned partitions, lowered to the offsets in `unread`, which are the first records
+    /// that the application has not seen.
     func handedOut(
         by consumer: ConsumerCore, before unread: [TopicPartition: Offset]
     ) -> [TopicPartition: CommittedOffset] {
@@ -56,7 +56,7 @@ extension GroupCore {
         return offsets
     }
 
-    /// Commits for the application, which is told of `wish`.
+    /// Queues a commit for the application. The result is reported under the operation ID `wish`.
     mutating func commit(
         _ offsets: [TopicPartition: CommittedOffset], wish: UInt64?, within limit: Duration,
         now: Instant
@@ -84,7 +84,7 @@ extension GroupCore {
                 limit: limit))
     }
 
-    /// Now and then, what the application is done with.
+    /// Queues a commit of the processed offsets when the auto-commit interval has elapsed.
     mutating func autoCommit(_ consumer: ConsumerCore, now: Instant) {
         guard configuration.commitsAutomatically, now >= nextAutoCommit else { return }
         guard phase == .stable || phase == .preparing, !owned.isEmpty else { return }
@@ -95,7 +95,7 @@ extension GroupCore {
         add(offsets, .background, within: configuration.autoCommitInterval, now: now)
     }
 
-    /// The commit that goes before partitions do.
+    /// Queues a commit for partitions that are being revoked, if auto-commit is enabled.
     mutating func commitBeforeLeaving(
         _ partitions: [TopicPartition], _ consumer: ConsumerCore, isFinal: Bool, now: Instant
     ) {
@@ -107,14 +107,14 @@ extension GroupCore {
         add(offsets, .leaving, within: limit, now: now)
     }
 
-    /// What is not committed yet.
+    /// Returns the offsets that differ from the last committed ones.
     private func news(
         _ offsets: [TopicPartition: CommittedOffset]
     ) -> [TopicPartition: CommittedOffset] {
         offsets.filter { committed[$0.key] != $0.value.offset && !unplaced.contains($0.key) }
     }
 
-    /// Sends the oldest commit: one at a time, so that none overtakes another.
+    /// Fails expired commits and sends the oldest one. Only one commit is in flight at a time, which preserves order.
     mutating func sendCommits(_ network: inout Network, now: Instant) {
         while let overdue = commits.first(where: { now >= $0.deadline }) {
             underWay[.commit(overdue.id)] = nil
@@ -127,7 +127,7 @@ extension GroupCore {
         guard let first = commits.first, now >= first.notBefore, canAsk(.commit(first.id)) else {
             return
         }
-        // A newcomer has no place in the group yet; a commit now would be taken for a stranger's.
+        // Wait until the member has joined. The coordinator would treat an earlier commit as one from a non-member.
         let isMember = topics != nil || phase == .leaving
         if isMember, epoch < 0 || (epoch == 0 && !isClassic) {
             guard phase != .leaving else {
@@ -179,7 +179,7 @@ extension GroupCore {
         }
         switch code {
         case .staleMemberEpoch:
-            // The epoch has moved on since; the next heartbeat's answer tells it.
+            // The member epoch has advanced. Heartbeat now to learn the new epoch, then retry.
             nextHeartbeat = min(nextHeartbeat, now)
             postpone(commit: id, now: now, because: code.name)
         case .unknownMemberId, .illegalGeneration, .fencedInstanceId, .fencedMemberEpoch:
@@ -234,7 +234,7 @@ extension GroupCore {
 }
 
 extension GroupCore {
-    /// Ends at once; who waits is told.
+    /// Stops immediately and fails all pending commits and offset fetches.
     mutating func close() {
         for commit in commits { finish(commit: commit.id, .closed) }
         for question in offsetQuestions {
@@ -247,10 +247,10 @@ extension GroupCore {
     }
 }
 
-// MARK: - Reading what is committed
+// MARK: - Fetching committed offsets
 
 extension GroupCore {
-    /// Looks committed offsets up for the application, which is told of `wish`.
+    /// Queues an offset fetch for the application. The result is reported under the operation ID `wish`.
     mutating func askForCommitted(
         _ partitions: [TopicPartition], wish: UInt64, within limit: Duration, now: Instant
     ) {
@@ -266,7 +266,7 @@ extension GroupCore {
         )
     }
 
-    /// Where to begin in partitions that are newly owned.
+    /// Queues an offset fetch to initialize the positions of newly assigned partitions.
     mutating func askForPlaces(_ partitions: [TopicPartition]) {
         guard !partitions.isEmpty else { return }
         commitCount += 1
@@ -326,7 +326,7 @@ extension GroupCore {
             nextHeartbeat = min(nextHeartbeat, now)
             postpone(question: id, now: now)
         case .unknownMemberId, .fencedMemberEpoch:
-            // The heartbeat will learn it too, and begins anew.
+            // The next heartbeat gets the same error and rejoins the group.
             postpone(question: id, now: now)
         default:
             finish(

@@ -4,9 +4,9 @@ internal import Wire
 internal import WireMessages
 
 extension GroupCore {
-    // MARK: Asking
+    // MARK: Requests
 
-    /// Whether the coordinator can be asked `question` now.
+    /// Returns true if the coordinator is known and no such request is in flight.
     func canAsk(_ question: GroupQuestion) -> Bool {
         guard case .known = coordinator else { return false }
         return underWay[question] == nil
@@ -22,15 +22,15 @@ extension GroupCore {
             deadline: now + network.configuration.requestTimeout, now: now)
     }
 
-    /// Takes an answer or a failure from the list of what is under way. False if it does not count.
+    /// Removes a completed request from the in-flight table. Returns false if its result is stale and must be ignored.
     mutating func isAwaited(_ question: GroupQuestion, membership: Int) -> Bool {
         guard question.outlivesMembership || membership == self.membership else { return false }
         return underWay.removeValue(forKey: question) != nil
     }
 
-    // MARK: Finding
+    // MARK: Coordinator discovery
 
-    /// Whether anything is to be asked of a coordinator.
+    /// True if the member has requests to send to the coordinator.
     private var needsCoordinator: Bool {
         if !commits.isEmpty || !offsetQuestions.isEmpty { return true }
         switch phase {
@@ -39,7 +39,7 @@ extension GroupCore {
         }
     }
 
-    /// Asks any broker for the coordinator, if that is due.
+    /// Sends FindCoordinator to any broker if a lookup is due.
     mutating func findCoordinator(
         _ network: inout Network, _ metadata: inout MetadataCache, now: Instant
     ) {
@@ -53,7 +53,8 @@ extension GroupCore {
             deadline: now + network.configuration.requestTimeout, now: now)
     }
 
-    /// When an answer of the coordinator is overdue. A JoinGroup is kept for as long as others take to join.
+    /// The earliest time at which a coordinator response becomes overdue. JoinGroup gets more time, because the
+    /// coordinator holds it until the other members have joined.
     private var overdue: Instant {
         guard underWay[.coordinator] == nil else { return .distantFuture }
         var first = Instant.distantFuture
@@ -81,14 +82,14 @@ extension GroupCore {
         if let refusal { fail(refusal, &consumer, &metadata) }
     }
 
-    /// The coordinator is not where it was, or not any more.
+    /// Marks the coordinator as unknown and schedules rediscovery.
     mutating func coordinatorLost(_ network: inout Network, now: Instant) {
         search.lost(now: now, random: &random)
     }
 
     // MARK: Failures
 
-    /// What a refusal means that says nothing about the member: true if it was one.
+    /// Handles an error about the coordinator rather than the member. Returns true if `code` is such an error.
     mutating func isAboutCoordinator(
         _ code: ErrorCode, _ network: inout Network, now: Instant
     ) -> Bool {
@@ -103,7 +104,7 @@ extension GroupCore {
         }
     }
 
-    /// A request that got no answer.
+    /// Handles a group request that got no response.
     mutating func failed(
         _ question: GroupQuestion, membership: Int, _ error: ClientError, network: inout Network,
         consumer: inout ConsumerCore, metadata: inout MetadataCache, now: Instant
@@ -134,12 +135,12 @@ extension GroupCore {
         case .offsets(let id):
             postpone(question: id, now: now)
         }
-        // A connection that was given up for another coordinator says nothing about that one.
+        // Rediscover only after a real connection failure, not after the client switched to a new coordinator.
         if network.hasLostCoordinator { coordinatorLost(&network, now: now) }
     }
 
-    /// Joins again after a pause that grows with each failure. A classic member keeps what it owns: the
-    /// group decides whether it may.
+    /// Rejoins after an exponential backoff. A classic member keeps its partitions until the group's response shows
+    /// whether it still owns them.
     mutating func joinAgain(now: Instant) {
         joinFailures += 1
         let pause = retry.pause(after: joinFailures, using: &random)
@@ -147,22 +148,22 @@ extension GroupCore {
         phase = .waiting(until: now + pause)
     }
 
-    // MARK: Goodbye
+    // MARK: Leaving the group
 
-    /// Leaves once everything is given up.
+    /// Leaves the group once all partitions are revoked.
     mutating func sayGoodbye(_ network: inout Network, now: Instant) {
         guard phase == .leaving, change == nil, underWay[.leave] == nil else { return }
-        // A last commit goes first, on the same connection.
+        // Send the final commit first, on the same connection.
         guard commits.isEmpty else { return }
         goodbye(&network, now: now)
         if underWay[.leave] == nil { left() }
     }
 
-    /// Tells the coordinator that the member goes, if it is one and can be heard.
+    /// Sends the leave request if the member has an ID and the coordinator is known.
     mutating func goodbye(_ network: inout Network, now: Instant) {
         guard case .known = coordinator, !memberID.isEmpty else { return }
         if isClassic {
-            // A static member stays one until its session ends (KIP-345).
+            // A static member sends no LeaveGroup and stays in the group until its session expires (KIP-345).
             guard configuration.instanceID == nil else { return }
             var identity = LeaveGroupRequest.MemberIdentity()
             identity.memberID = memberID
@@ -181,7 +182,7 @@ extension GroupCore {
         }
     }
 
-    /// Nobody waits for the goodbye's answer but who closes.
+    /// Completes a leave. Does nothing outside the `leaving` phase, the only one that waits for the leave response.
     mutating func left() {
         guard phase == .leaving else { return }
         let comesBack = round.isStale && topics != nil

@@ -4,24 +4,24 @@ internal import Wire
 internal import WireMessages
 
 extension GroupCore {
-    /// What a member under KIP-848 has told its coordinator, and what it was told. A heartbeat names only
-    /// what has changed; the first one, at epoch 0, names everything, as does one after a lost answer.
+    /// The heartbeat state of a KIP-848 member. A heartbeat contains only the fields that have changed. The first
+    /// heartbeat, at epoch 0, and the heartbeat after a lost response contain all fields.
     struct Told {
-        /// The subscription the coordinator knows.
+        /// The subscription last reported to the coordinator.
         var subscription: Subscription?
-        /// The partitions it knows this member to own.
+        /// The owned partitions last reported to the coordinator.
         var owned: [TopicPartition]?
-        /// An answer was lost that may have told of an assignment: who is told everything tells it again.
+        /// True if a lost response may have contained an assignment. A full heartbeat makes the coordinator resend it.
         var mustSayAll = false
-        /// The subscription and the partitions that the heartbeat under way carries.
+        /// The subscription and owned partitions in the in-flight heartbeat.
         var sentSubscription: Subscription?
         var sentOwned: [TopicPartition]?
-        /// An assignment whose topics' names are not all known yet.
+        /// A received assignment with topic IDs that are not all resolved to names yet.
         var unresolved: [(topic: TopicID, partitions: [Int32])]?
-        /// No new question about the layout for the sake of those names before then.
+        /// The earliest time at which unresolved topic IDs may trigger another metadata refresh.
         var nextLook = Instant.zero
         var interval: Duration = .seconds(5)
-        /// The coordinator was busy: it hears no news before then.
+        /// The end of the backoff after a coordinator error. State changes trigger no heartbeat before then.
         var notBefore = Instant.zero
     }
 
@@ -44,8 +44,7 @@ extension GroupCore {
         sendHeartbeat(&network, metadata, now: now)
     }
 
-    /// Whether the coordinator waits for something this member can tell: that it has given up partitions,
-    /// or has taken them.
+    /// True if the member has a change to report immediately: a new subscription, or revoked or newly owned partitions.
     private var hasNews: Bool {
         guard epoch > 0 else { return false }
         if told.subscription != topics?.subscription { return true }
@@ -91,7 +90,7 @@ extension GroupCore {
         _ partitions: [TopicPartition], _ metadata: MetadataCache
     ) -> [ConsumerGroupHeartbeatRequest.TopicPartitions] {
         ConsumerProtocol.byTopic(partitions).compactMap { topic, partitions in
-            // A topic that is gone is nobody's any more.
+            // Skip the partitions of a deleted topic.
             guard let id = metadata.topics[topic]?.id else { return nil }
             var entry = ConsumerGroupHeartbeatRequest.TopicPartitions()
             entry.topicID = id.uuid
@@ -121,12 +120,13 @@ extension GroupCore {
         nextHeartbeat = now + told.interval
         guard let assignment = answer.assignment else { return }
         told.unresolved = assignment.topicPartitions.map { (TopicID($0.topicID), $0.partitions) }
-        // Whatever comes of it is told, even if nothing changes: it is the receipt.
+        // Enable reporting of the owned partitions. That report acknowledges the assignment.
         told.owned = told.owned ?? []
         resolve(&metadata, now: now)
     }
 
-    /// Names the topics of an assignment; asks for the layout while a name is missing.
+    /// Resolves the assignment's topic IDs to names and starts reconciling. Refreshes the metadata while a name is
+    /// missing.
     private mutating func resolve(_ metadata: inout MetadataCache, now: Instant) {
         guard let assignment = told.unresolved else { return }
         var target: [TopicPartition] = []

@@ -1,29 +1,29 @@
 internal import Model
 
 extension GroupCore {
-    /// A change of what this member owns.
+    /// A reconciliation of the owned partitions with a target assignment.
     ///
     ///     finishing ──application polls again──► committing ──► telling ──listener is done──► settling ──► (done)
     struct Change {
         enum Stage: Hashable, Sendable {
-            /// The application still works on records of what is to be given up.
+            /// The application is still processing records of the partitions to revoke.
             case finishing
-            /// Their offsets are being committed.
+            /// The offsets of the partitions to revoke are being committed.
             case committing
-            /// Whoever listens is told, and may commit too.
+            /// The listener is handling the `revoked` event and may commit offsets itself.
             case telling
-            /// What was committed meanwhile is on its way.
+            /// The member waits for any commits made in the meantime to complete.
             case settling
         }
 
-        /// What to own next, ascending.
+        /// The target assignment, in ascending order.
         var target: [TopicPartition]
         var stage: Stage = .finishing
-        /// Leaving: the application is done with everything that it was handed.
+        /// True if the member is leaving the group. All returned records then count as processed.
         var isFinal = false
-        /// When whoever listens was told.
+        /// The time at which the `revoked` event was emitted.
         var toldAt = Instant.zero
-        /// What an abandoned change has already told to be given up.
+        /// The partitions for which a superseded change has already emitted `revoked`.
         var givenUp: [TopicPartition] = []
 
         init(target: [TopicPartition], isFinal: Bool = false) {
@@ -32,7 +32,7 @@ extension GroupCore {
         }
     }
 
-    /// Goes for another target, in place of one that may be under way.
+    /// Starts reconciling with a new target assignment, superseding any change in progress.
     mutating func begin(_ next: Change) {
         var next = next
         if let under = change {
@@ -44,13 +44,13 @@ extension GroupCore {
         change = next
     }
 
-    /// What is owned and not in the target.
+    /// Returns the owned partitions that are not in the target assignment.
     private func leaving(_ change: Change) -> [TopicPartition] {
         let target = Set(change.target)
         return owned.filter { !target.contains($0) }
     }
 
-    /// Brings the consumer nearer to the target.
+    /// Advances the current change through as many stages as possible.
     mutating func advanceChange(
         _ consumer: inout ConsumerCore, _ metadata: inout MetadataCache, now: Instant
     ) {
@@ -81,19 +81,20 @@ extension GroupCore {
         }
     }
 
-    /// Whether an offset of one of these is on its way: when it arrives they must still be ours.
+    /// Returns true if a commit for any of these partitions is pending. The member must still own a partition when its
+    /// commit reaches the coordinator.
     private func isCommitting(_ partitions: [TopicPartition]) -> Bool {
         guard !commits.isEmpty, !partitions.isEmpty else { return false }
         return commits.contains { commit in partitions.contains { commit.offsets[$0] != nil } }
     }
 
-    /// Whoever listens has dealt with the last event.
+    /// Records that the rebalance listener has handled the last event.
     mutating func listenerIsDone(_ consumer: inout ConsumerCore) {
         consumer.announced()
         if change?.stage == .telling { change?.stage = .settling }
     }
 
-    /// A listener may take as long as an application between polls.
+    /// Returns the listener's deadline, which is `max.poll.interval.ms` after the `revoked` event.
     private func listenerDeadline(_ change: Change) -> Instant {
         change.toldAt + configuration.maxPollInterval
     }
@@ -127,11 +128,11 @@ extension GroupCore {
         consumer.release(Set(partitions), metadata: &metadata)
         unplaced.subtract(partitions)
         for partition in partitions { committed[partition] = nil }
-        // Releasing forgets topics; those that are subscribed are still looked after.
+        // `release` removes the topics from the metadata cache's set in use. Add the subscribed topics back.
         want(&metadata)
     }
 
-    /// Everything this member owned is somebody else's.
+    /// Drops all owned partitions without committing and emits `lost`, because they may belong to other members now.
     mutating func lose(_ consumer: inout ConsumerCore, _ metadata: inout MetadataCache) {
         let isFinal = change?.isFinal ?? false
         change = nil
@@ -139,7 +140,7 @@ extension GroupCore {
         owned = []
         drop(lost, &consumer, &metadata)
         offsetQuestions.removeAll { $0.user == nil }
-        // What was to be committed may be another member's business by now.
+        // Fail the pending commits, because their partitions may have new owners.
         for commit in commits {
             finish(commit: commit.id, .refused(.illegalGeneration, message: nil))
         }

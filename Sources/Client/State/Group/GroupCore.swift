@@ -3,39 +3,38 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// A consumer's membership in its group: where the coordinator is, how this member joins and stays, which
-/// partitions it owns, and what it has committed.
+/// The group membership state machine of a consumer. It handles coordinator discovery, joining, heartbeats, partition
+/// ownership and offset commits. It corresponds to Kafka's `ConsumerCoordinator`.
 ///
-/// The membership itself is one of two state machines over the same `phase`: the classic protocol in
-/// `GroupCore+Classic`, KIP-848's in `GroupCore+Heartbeats`. Both name a *target*, the partitions to own
-/// next; `GroupCore+Ownership` brings the consumer there: partitions to be given up are held, the
-/// application finishes what it was handed, offsets are committed, whoever listens is told, and only then
-/// are they gone.
+/// Two protocols share the same `phase`: the classic protocol in `GroupCore+Classic` and KIP-848 in
+/// `GroupCore+Heartbeats`. Both produce a target assignment, which `GroupCore+Ownership` reconciles. To revoke a
+/// partition, the member stops fetching it, waits for the application to process the returned records, commits the
+/// offset, notifies the listener and only then releases the partition.
 ///
-/// All requests go over a connection of their own, for a coordinator may keep a JoinGroup for minutes. A
-/// question carries the `membership` in which it was asked; answers to those of an older one are ignored.
+/// Coordinator requests use a dedicated connection, because the coordinator may hold a JoinGroup request for minutes.
+/// Each request is tagged with the current `membership`, and responses for an earlier membership are ignored.
 struct GroupCore {
     ///     out ──subscribe──► joining ──► (assigning ──►) syncing ──► stable ──► preparing ──► joining
-    ///                           │ failed                                │ (all of it: heartbeats only,
-    ///                           └──► waiting ──► joining                │  under KIP-848)
+    ///                           │ failed                                │ (KIP-848 members go directly
+    ///                           └──► waiting ──► joining                │  from waiting to stable)
     ///     overdue ──poll──► waiting         any ──unsubscribe──► leaving ──► out     any ──► failed
     enum Phase: Hashable, Sendable {
-        /// No member, and not to be one.
+        /// The consumer is not a member and is not trying to join.
         case out
-        /// Joins, or sends its next heartbeat as a newcomer, then.
+        /// The member joins, or sends its first KIP-848 heartbeat, at the given time.
         case waiting(until: Instant)
-        /// Gives up what it must not own while it joins.
+        /// The member revokes the partitions that it must not own while it rejoins.
         case preparing
         case joining
-        /// Elected leader: shares out as soon as the layout of all topics is known.
+        /// The member is the group leader and waits for the metadata of all topics to compute the assignment.
         case assigning
         case syncing
         case stable
-        /// The application does not poll; joins again when it does.
+        /// The application exceeded `max.poll.interval.ms`. The member rejoins at the next poll.
         case overdue
-        /// Commits and gives up everything, then says goodbye.
+        /// The member commits, revokes all partitions and then leaves the group.
         case leaving
-        /// The group does not take this member; only a new subscription changes that.
+        /// A fatal error ended the membership. Only a new subscription makes the consumer join again.
         case failed
     }
 
@@ -48,32 +47,32 @@ struct GroupCore {
     var random: PRNG
 
     var search: CoordinatorSearch
-    /// Questions to the coordinator that are under way, and since when.
+    /// The in-flight coordinator requests and their send times.
     var underWay: [GroupQuestion: Instant] = [:]
-    /// A JoinGroup that nobody wants the answer of blocks the connection.
+    /// True if an abandoned JoinGroup or SyncGroup request blocks the coordinator connection, which must be replaced.
     var wantsNewConnection = false
 
     var topics: SubscribedTopics?
     var phase: Phase = .out
-    /// Raised whenever answers to what was asked before do not count any more.
+    /// A counter that is incremented to invalidate the responses to earlier membership requests.
     var membership = 0
     var memberID: Identifier = ""
-    /// Generation or member epoch; -1 while there is none, 0 for a newcomer under KIP-848.
+    /// The generation or member epoch. It is -1 if there is none, and 0 while a KIP-848 member is joining.
     var epoch: Int32 = -1
     var joinFailures = 0
     var nextHeartbeat = Instant.zero
 
-    /// What a classic member knows of its round.
+    /// The state of the current rebalance in the classic protocol.
     var round = Round()
-    /// What a member under KIP-848 has told and been told.
+    /// The heartbeat state in the KIP-848 protocol.
     var told = Told()
 
-    /// Ascending.
+    /// The owned partitions, in ascending order.
     var owned: [TopicPartition] = []
     var change: Change?
-    /// Owned partitions whose committed offset is still to be found.
+    /// The owned partitions whose committed offsets have not been fetched yet.
     var unplaced: Set<TopicPartition> = []
-    /// Whether somebody listens to events of the group; then giving up waits for them.
+    /// True if the application has a rebalance listener. Revocation then waits for the listener.
     var isListening = false
 
     var isPolling = false
@@ -85,7 +84,7 @@ struct GroupCore {
     var committed: [TopicPartition: Offset] = [:]
     var offsetQuestions: [OffsetQuestion] = []
     var events: [ClientEffect] = []
-    /// Why the group cannot be read at all, for whoever polls.
+    /// Fatal group errors that have not been passed to the consumer's poll yet.
     var failures: [ClientError] = []
 
     init(
@@ -106,16 +105,16 @@ struct GroupCore {
 
     var isClassic: Bool { configuration.groupProtocol == .classic }
 
-    /// Whether members keep what they own while the group rebalances.
+    /// True if members keep their partitions while the group rebalances.
     var isCooperative: Bool {
         !isClassic || configuration.assignors.allSatisfy(\.isCooperative)
     }
 }
 
-// MARK: - What the application wants
+// MARK: - Application operations
 
 extension GroupCore {
-    /// Becomes a member with this subscription, or changes it.
+    /// Joins the group with this subscription, or replaces the current subscription.
     mutating func subscribe(
         _ topics: SubscribedTopics, metadata: inout MetadataCache, now: Instant
     ) {
@@ -137,12 +136,12 @@ extension GroupCore {
         case .waiting, .preparing, .overdue:
             break
         case .leaving:
-            // It comes back once it has left.
+            // Rejoin once the leave has completed.
             round.isStale = true
         }
     }
 
-    /// Gives up everything and leaves; `left` follows.
+    /// Revokes all partitions and leaves the group, then emits `left`.
     mutating func leave(metadata: inout MetadataCache, now: Instant) {
         forget(metadata: &metadata)
         topics = nil
@@ -153,7 +152,7 @@ extension GroupCore {
         case .leaving:
             break
         case .waiting, .preparing, .joining, .assigning, .syncing, .stable:
-            // What is under way may still make us a member; answers to it do not matter.
+            // An in-flight request may still add this member to the group. Ignore its response.
             abandonQuestions()
             phase = .leaving
             round.isStale = false
@@ -161,7 +160,7 @@ extension GroupCore {
         }
     }
 
-    /// Keeps the layout of what is subscribed up to date.
+    /// Registers the subscribed topics with the metadata cache, so that their metadata stays current.
     func want(_ metadata: inout MetadataCache) {
         switch topics?.subscription {
         case .topics(let names): for name in names { metadata.want(name) }
@@ -181,7 +180,7 @@ extension GroupCore {
         }
     }
 
-    /// The application asks for records and has so finished those it was handed before.
+    /// Records the start of a poll. A member that exceeded the poll interval rejoins.
     mutating func pollBegan(now: Instant) {
         isPolling = true
         lastPoll = now
@@ -203,7 +202,7 @@ extension GroupCore {
     }
 }
 
-// MARK: - Turns
+// MARK: - Advancing the state machine
 
 extension GroupCore {
     mutating func advance(
@@ -232,14 +231,14 @@ extension GroupCore {
         }
     }
 
-    /// Answers to questions of the membership do not count any more.
+    /// Invalidates the in-flight JoinGroup, SyncGroup and heartbeat requests, so that their responses are ignored.
     private mutating func abandonQuestions() {
         membership += 1
         wantsNewConnection = underWay[.join] != nil || underWay[.sync] != nil
         underWay = underWay.filter { $0.key.outlivesMembership }
     }
 
-    /// Joins anew at `instant`, as a member that owns nothing in this group.
+    /// Resets the membership state and rejoins at `instant` as a member without partitions.
     mutating func restart(at instant: Instant) {
         abandonQuestions()
         epoch = isClassic ? -1 : 0
@@ -248,7 +247,7 @@ extension GroupCore {
         phase = .waiting(until: instant)
     }
 
-    /// The application has not polled for too long: others shall have the partitions.
+    /// Gives up all partitions and leaves the group, because the application exceeded `max.poll.interval.ms`.
     private mutating func becomeOverdue(
         _ network: inout Network, _ consumer: inout ConsumerCore, _ metadata: inout MetadataCache,
         now: Instant
@@ -260,7 +259,7 @@ extension GroupCore {
         phase = .overdue
     }
 
-    /// The group will not have this member.
+    /// Ends the membership with a fatal error, which the next poll throws.
     mutating func fail(
         _ error: ClientError, _ consumer: inout ConsumerCore, _ metadata: inout MetadataCache
     ) {
@@ -272,7 +271,7 @@ extension GroupCore {
         if wasLeaving { events.append(.left) }
     }
 
-    /// When `advance` is due without an event.
+    /// Returns the time at which `advance` must run if no event arrives first.
     func nextDeadline(_ network: Network, now: Instant) -> Instant {
         var next = min(pollDeadline, changeDeadline)
         next = min(next, coordinatorDeadline(network, now: now))

@@ -3,21 +3,22 @@ internal import InternalRecords
 internal import Model
 internal import Wire
 
-/// A member as the leader of a classic group sees it, and what it is told: Kafka's own consumer protocol, so
-/// that clients of every make share a group.
+/// A member's subscription as decoded by the leader of a classic group. The encoding is Kafka's consumer protocol, so
+/// different client implementations can share a group.
 struct GroupMember: Hashable, Sendable {
     let id: Identifier
     let instanceID: Identifier?
-    /// Ascending.
+    /// The subscribed topics, in ascending order.
     let topics: [Identifier]
-    /// What it says it owns, as of `generation`.
+    /// The partitions that the member reports owning as of `generation`.
     let owned: [TopicPartition]
-    /// -1 if it does not tell.
+    /// The member's last generation, or -1 if it reports none.
     let generation: Int32
-    /// Where it runs, if it tells (KIP-881).
+    /// The member's rack, if it reports one (KIP-881).
     var rack: Identifier?
 
-    /// Static members keep their place across restarts: they are told apart by instance.
+    /// The member order for assignors. Static members come first and sort by instance ID, so that their order is stable
+    /// across restarts.
     static func precedes(_ a: GroupMember, _ b: GroupMember) -> Bool {
         switch (a.instanceID, b.instanceID) {
         case (let first?, let second?): first < second
@@ -28,9 +29,9 @@ struct GroupMember: Hashable, Sendable {
     }
 }
 
-/// The bytes that members exchange through JoinGroup and SyncGroup.
+/// The encoding of the subscriptions and assignments that members exchange through JoinGroup and SyncGroup.
 enum ConsumerProtocol {
-    /// The newest version of both; readers read a newer one as this.
+    /// The latest supported version of both messages. Newer versions are decoded as this one.
     private static let version: Int16 = 3
 
     // MARK: Subscriptions
@@ -47,7 +48,7 @@ enum ConsumerProtocol {
         case .range, .roundRobin: break
         case .sticky: message.userData = stickyPast(owned, generation: generation)
         case .cooperativeSticky:
-            // Members older than version 2 of the subscription read the generation here.
+            // Members that use a subscription version below 2 read the generation from the user data.
             var writer = ByteWriter(capacity: 4)
             writer.int32(generation)
             message.userData = writer.finish()
@@ -81,7 +82,7 @@ enum ConsumerProtocol {
             owned: owned.sorted(), generation: generation, rack: message.rackID)
     }
 
-    /// What the eager sticky assignor remembers: topics with partitions, then the generation.
+    /// Encodes the user data of the eager sticky assignor: the owned partitions by topic, then the generation.
     private static func stickyPast(_ owned: [TopicPartition], generation: Int32) -> SharedBytes {
         var writer = ByteWriter()
         let topics = byTopic(owned)
@@ -111,7 +112,7 @@ enum ConsumerProtocol {
                 owned.append(TopicPartition(Identifier(topic), try reader.int32()))
             }
         }
-        // The first version had no generation.
+        // The first version of the user data has no generation.
         return (owned, reader.remaining >= 4 ? try reader.int32() : -1)
     }
 
@@ -128,7 +129,7 @@ enum ConsumerProtocol {
         return encoded(message)
     }
 
-    /// Ascending. No bytes are no partitions.
+    /// Decodes an assignment into partitions in ascending order. Empty bytes mean an empty assignment.
     static func partitions(_ bytes: SharedBytes) throws(DecodeError) -> [TopicPartition] {
         guard !bytes.isEmpty else { return [] }
         var reader = ByteReader(bytes)
@@ -150,7 +151,7 @@ enum ConsumerProtocol {
         return writer.finish()
     }
 
-    /// Runs of one topic each, ascending.
+    /// Groups partitions by topic, in ascending order.
     static func byTopic(
         _ partitions: [TopicPartition]
     ) -> [(topic: Identifier, partitions: [Int32])] {

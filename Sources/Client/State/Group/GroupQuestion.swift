@@ -1,8 +1,8 @@
 internal import Model
 
-/// What the coordinator is asked.
+/// The kind of a request that a consumer group member sends.
 enum GroupQuestion: Hashable, Sendable {
-    /// Any broker, for the coordinator.
+    /// FindCoordinator, which goes to any broker.
     case coordinator
     case join
     case sync
@@ -11,7 +11,7 @@ enum GroupQuestion: Hashable, Sendable {
     case commit(UInt64)
     case offsets(UInt64)
 
-    /// Whether the answer still counts when the member has lost its place.
+    /// True if the response is still handled after the membership has been reset.
     var outlivesMembership: Bool {
         switch self {
         case .coordinator, .leave, .commit, .offsets: true
@@ -20,10 +20,10 @@ enum GroupQuestion: Hashable, Sendable {
     }
 }
 
-/// Ids that members under KIP-848 make for themselves (KIP-1082): random UUIDs in Kafka's base64.
+/// A generator of client-side member IDs for KIP-848 (KIP-1082). IDs are random UUIDs in Kafka's base64 format.
 enum MemberID {
     static func make(_ random: inout PRNG) -> Identifier {
-        // Version 4, variant 1, as RFC 9562 has it.
+        // Set UUID version 4 and variant 1 (RFC 9562).
         let high = random.next() & ~0xF000 | 0x4000
         let low = random.next() & ~(0b11 << 62) | 0b10 << 62
         return Identifier(UUID(high: high, low: low).description)

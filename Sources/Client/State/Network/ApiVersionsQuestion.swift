@@ -3,7 +3,7 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// The first question on every connection: which versions the peer speaks (KIP-35, KIP-511).
+/// The ApiVersions exchange that starts every connection and discovers the peer's supported versions (KIP-35, KIP-511).
 enum ApiVersionsQuestion {
     static let newest: Int16 = ApiVersionsRequest.validVersions.upperBound
     static let softwareName = "martlet"
@@ -11,7 +11,7 @@ enum ApiVersionsQuestion {
 
     enum Outcome: Hashable, Sendable {
         case versions(NodeVersions)
-        /// The peer is older than the question.
+        /// The peer does not support this version of ApiVersions. Retry with the given lower version.
         case askAgain(version: Int16)
         case unusable(reason: String)
     }
@@ -32,8 +32,8 @@ enum ApiVersionsQuestion {
         }
     }
 
-    /// Reads an answer to a question of `version`. A peer that does not know that version answers in
-    /// version 0 with the range it does know.
+    /// Decodes the response to an ApiVersions request of `version`. A peer that does not support that version responds
+    /// in version 0 with its supported range.
     static func read(_ body: SharedBytes, version: Int16) -> Outcome {
         var reader = ByteReader(body)
         do {
@@ -57,9 +57,9 @@ enum ApiVersionsQuestion {
     }
 }
 
-/// The header of an answer.
+/// The decoder of response headers.
 enum ResponsePrelude {
-    /// Reads it and returns the correlation id.
+    /// Reads a response header and returns its correlation ID.
     static func read(
         _ reader: inout ByteReader, apiKey: ApiKey, version: Int16
     ) throws(DecodeError) -> Int32 {

@@ -3,23 +3,23 @@ internal import Model
 internal import SASL
 internal import Wire
 
-/// The connection to one peer, through its attempts.
+/// The connection state and request queues of one peer. A link persists across reconnects.
 ///
 ///     idle ──open──► connecting ──connected──► negotiating ──versions──► (loggingIn) ──► ready
 ///      ▲                 │                          │                        ▲│            ││
 ///      │                 │                          │                        └┼──renewal───┘│
 ///      └─────────────────┴────────── closed ────────┴─────────────────────────┴─────────────┘
 ///
-/// Requests wait in `waiting` until the peer's versions are known, and it knows who asks; then they leave in order,
-/// and answers come in that order.
+/// Requests stay in `waiting` until version negotiation and authentication have completed. They are then sent in order,
+/// and the responses arrive in the same order.
 struct Link: Sendable {
     enum State: Hashable, Sendable {
-        /// No connection; the next attempt not before then.
+        /// No connection exists. The reconnect backoff ends at `notBefore`.
         case idle(notBefore: Instant)
         case connecting(ConnectionID)
-        /// Asked for the peer's API versions.
+        /// The ApiVersions request is in flight.
         case negotiating(ConnectionID)
-        /// Proves who the client is, for the first time or anew.
+        /// SASL authentication or re-authentication is in progress.
         case loggingIn(ConnectionID)
         case ready(ConnectionID)
     }
@@ -27,12 +27,12 @@ struct Link: Sendable {
     struct Waiting: Sendable {
         let purpose: RequestPurpose
         let request: OutgoingRequest
-        /// Given up if it has not left by then.
+        /// The request fails if it has not been sent by this time.
         let deadline: Instant
     }
 
     struct InFlight: Sendable {
-        /// Nil for the question for API versions, and for what a login needs.
+        /// The request's purpose, or nil for ApiVersions and SASL requests.
         let purpose: RequestPurpose?
         let apiKey: ApiKey
         let version: Int16
@@ -44,30 +44,30 @@ struct Link: Sendable {
     var peer: Peer
     var address: ServerAddress
     var state: State = .idle(notBefore: .zero)
-    /// The login under way.
+    /// The SASL exchange in progress.
     var login: ClientLogin?
-    /// When the session is to be renewed.
+    /// The time at which the connection must re-authenticate.
     var renewalAt: Instant = .distantFuture
-    /// What the peer speaks; known while ready.
+    /// The API versions that the peer supports. Valid while the link is ready.
     var versions = NodeVersions()
     var waiting: [Waiting] = []
     var inFlight: [InFlight] = []
     var nextCorrelationID: Int32 = 0
-    /// When an attempt to connect begins to count as slow, and what waits for it is handed back, once, so that
-    /// another server may take it.
+    /// The time after which a connection attempt counts as slow. Queued requests are then failed back to their senders,
+    /// once per attempt, so that they can be sent to another server.
     var slowAfter: Instant = .distantFuture
     var hasHandedBack = false
-    /// The peer has asked for a pause until then (KIP-219): nothing is sent to it.
+    /// The end of the throttle time that the peer requested (KIP-219). Nothing is sent to the peer before then.
     var pausedUntil: Instant?
-    /// Attempts that failed since a connection was last ready.
+    /// The number of failed connection attempts since the link was last ready.
     var failures = 0
-    /// Why the last one failed.
+    /// The reason for the last connection failure.
     var lastFailure: String?
-    /// The last connection stood, and brought no answer.
+    /// True if the last connection was established but received no response.
     var isMute = false
-    /// Whether somebody waits for the connection without having sent a request yet.
+    /// True if a component needs the connection but has not queued a request yet.
     var isWanted = false
-    /// Whether the metadata still names the peer; a forgotten one is not connected to again.
+    /// True if the metadata no longer lists the peer. The client does not reconnect to such a peer.
     var isForgotten = false
 
     init(peer: Peer, address: ServerAddress) {
@@ -91,23 +91,24 @@ struct Link: Sendable {
 
     var wantsConnection: Bool { isWanted || !waiting.isEmpty }
 
-    /// Whether an answer has been out for longer than `patience`, or the connection for as long: the peer may
-    /// hang.
+    /// Returns true if the peer may be hung or is throttling: a request or the connection setup has been pending for
+    /// longer than `patience`, or a throttle time is in effect.
     func isSlow(now: Instant, patience: Duration) -> Bool {
         if connection != nil, !isReady, now >= slowAfter { return true }
         if let pausedUntil, now < pausedUntil { return true }
         return inFlight.first.map { now >= $0.sentAt + patience } ?? false
     }
 
-    /// Whether what waits is to be handed back now.
+    /// Returns true if the connection attempt is slow and its queued requests should now be failed back to their
+    /// senders.
     func isHandBackDue(_ now: Instant) -> Bool {
         connection != nil && !isReady && !hasHandedBack && now >= slowAfter
     }
 
-    /// How busy the peer is kept.
+    /// The number of queued and in-flight requests.
     var load: Int { waiting.count + inFlight.count }
 
-    /// The next moment at which something must be done without an event.
+    /// The next time at which the link needs attention if no event arrives.
     var nextDeadline: Instant {
         var next = inFlight.first?.deadline ?? .distantFuture
         if isReady, let pausedUntil { return min(next, pausedUntil) }
@@ -122,7 +123,7 @@ struct Link: Sendable {
         }
     }
 
-    /// The next number, never negative.
+    /// Returns the next correlation ID. IDs wrap around to 0 and are never negative.
     mutating func takeCorrelationID() -> Int32 {
         defer { nextCorrelationID = nextCorrelationID == .max ? 0 : nextCorrelationID + 1 }
         return nextCorrelationID

@@ -3,7 +3,7 @@ internal import Model
 internal import SASL
 internal import Wire
 
-/// Logins on connections: before anything is asked, and anew before the session ends that the server has granted.
+/// SASL authentication before a connection's first request, and re-authentication before the session expires.
 extension Network {
     mutating func logIn(_ index: Int, on id: ConnectionID, now: Instant) {
         guard let credentials = configuration.credentials else {

@@ -4,14 +4,14 @@ internal import Wire
 internal import WireMessages
 
 extension Network {
-    /// A further link.
+    /// Adds a link and indexes it by its peer.
     mutating func add(_ link: Link) {
         indexByPeer[link.peer] = links.count
         links.append(link)
     }
 
-    /// Which nodes there are now. A connection made under a bootstrap address that turns out to be a
-    /// node's is kept as that node's.
+    /// Updates the links from the node list in the metadata. A bootstrap connection whose address matches a node is
+    /// reused as that node's connection.
     mutating func update(nodes: [(id: BrokerID, address: ServerAddress)], now: Instant) {
         for node in nodes {
             if let index = indexByPeer[.node(node.id)] {
@@ -37,8 +37,8 @@ extension Network {
         }
     }
 
-    /// Where the group's coordinator is. A connection to another node, or to one that was given up, is
-    /// closed.
+    /// Sets the group coordinator's address. Closes the existing coordinator connection unless `isSame` is true and the
+    /// address is unchanged.
     mutating func setCoordinator(_ address: ServerAddress, isSame: Bool, now: Instant) {
         guard let index = indexByPeer[.coordinator] else {
             return add(Link(peer: .coordinator, address: address))
@@ -51,7 +51,7 @@ extension Network {
         links[index].lastFailure = nil
     }
 
-    /// Closes the connection to the coordinator; the next question opens another.
+    /// Closes the connection to the coordinator. The next request opens a new one.
     mutating func renewCoordinator(now: Instant) {
         guard let index = indexByPeer[.coordinator] else { return }
         setCoordinator(links[index].address, isSame: false, now: now)
@@ -82,7 +82,7 @@ extension Network {
         }
     }
 
-    /// Forgets all nodes, so that the next question goes to the configured servers (KIP-1102).
+    /// Disconnects from and forgets all nodes, so that the next request goes to the bootstrap servers (KIP-1102).
     mutating func rebootstrap(now: Instant) {
         for index in links.indices {
             guard case .node = links[index].peer else { continue }
@@ -91,20 +91,21 @@ extension Network {
         }
     }
 
-    /// The address of a peer, for messages.
+    /// Returns a peer's address, for error messages.
     func address(of peer: Peer) -> ServerAddress? { indexByPeer[peer].map { links[$0].address } }
 
-    /// Requests to `node` that wait or are under way.
+    /// Returns the number of queued and in-flight requests to `node`.
     func load(of node: BrokerID) -> Int { indexByPeer[.node(node)].map { links[$0].load } ?? 0 }
 
-    /// The connection to `node`, once its versions are known, and not while it has asked for a pause.
+    /// Returns the connection to `node` if it is ready and not throttled.
     func readyConnection(of node: BrokerID) -> ConnectionID? {
         guard let index = indexByPeer[.node(node)], links[index].isReady else { return nil }
         return links[index].pausedUntil == nil ? links[index].connection : nil
     }
 
-    /// A broker asks for a pause, because this client has used up its quota. Nothing is sent to it before that is
-    /// over, and what is under way has so much longer: the broker does not read it earlier (KIP-219).
+    /// Applies the throttle time that a broker returned because the client exceeded its quota (KIP-219). The client
+    /// sends nothing to the broker during that time. It also extends the deadlines of in-flight requests, because the
+    /// broker does not read them until the throttle time ends.
     mutating func pause(_ node: BrokerID, for milliseconds: Int32, now: Instant) {
         guard milliseconds > 0, let index = indexByPeer[.node(node)] else { return }
         let until = now + .milliseconds(Int64(milliseconds))
@@ -117,24 +118,25 @@ extension Network {
         }
     }
 
-    /// What `node` speaks, once it is ready.
+    /// Returns the API versions that `node` supports, or nil if its connection is not ready.
     func versions(of node: BrokerID) -> NodeVersions? {
         guard let index = indexByPeer[.node(node)], links[index].isReady else { return nil }
         return links[index].versions
     }
 
-    /// Whether all servers take connections and bring no answer.
+    /// True if all servers accept connections but send no response.
     var isMute: Bool { links.allSatisfy(\.isMute) }
 
-    /// Why servers could not be reached, of the last failure.
+    /// The reason for the last connection failure of the first link that has one.
     var lastFailure: String? { links.lazy.compactMap(\.lastFailure).first }
 
-    /// A peer for a request that any may answer: the least busy ready one; else one that is being connected
-    /// to; else one that may be tried; else one that is slow. Nil while all are in their pause. The
-    /// configured servers count while no node is known, and again once every known node has failed.
+    /// Chooses a peer for a request that any server can handle, like `leastLoadedNode` in Kafka's Java client. The
+    /// order of preference is the least loaded ready peer, a connecting peer, an idle peer past its backoff, and a slow
+    /// peer. Returns nil if no peer is available. Bootstrap servers are candidates only while no node is known or every
+    /// known node has failed.
     mutating func anyPeer(now: Instant) -> Peer? { best(of: candidates, now: now) }
 
-    /// The same, and who is at `doubted` only if no other can be asked now.
+    /// Like `anyPeer(now:)`, but chooses the peer at `doubted` only if no other peer is available.
     mutating func anyPeer(now: Instant, besides doubted: ServerAddress?) -> Peer? {
         let all = candidates
         guard let doubted else { return best(of: all, now: now) }
@@ -178,8 +180,8 @@ extension Network {
         return nodes + bootstrap
     }
 
-    /// When `anyPeer` may have an answer again, after it had none. A forgotten node is none it would name: its
-    /// pause is long over, and would hide those of the others.
+    /// The earliest time at which a candidate's reconnect backoff ends, so that `anyPeer` may succeed again. Forgotten
+    /// nodes are excluded, because their long-expired backoffs would mask those of the other nodes.
     var nextAttempt: Instant {
         candidates.reduce(.distantFuture) { next, index in
             guard case .idle(let notBefore) = links[index].state else { return next }

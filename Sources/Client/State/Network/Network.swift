@@ -2,15 +2,15 @@ internal import Bytes
 internal import Model
 internal import Wire
 
-/// All connections of a client: which request goes where, in what version, and what came of it.
+/// The state machine for all of a client's connections. It queues requests, negotiates their versions and matches
+/// responses to them. It corresponds to Kafka's `NetworkClient`.
 ///
-/// It owns no socket. What must be done to the world is appended to `effects`, what happened to requests
-/// to `events`; whoever drives it takes both. Links are kept in the order they were made, so that nothing
-/// depends on the order of a dictionary.
+/// `Network` owns no sockets. It appends the I/O to perform to `effects` and the request results to `events`, and its
+/// owner drains both. Links are stored in creation order, so that no behaviour depends on dictionary iteration order.
 struct Network: Sendable {
     let configuration: ClientConfiguration
     var links: [Link] = [] { didSet { knownDeadline = nil } }
-    /// `nextDeadline`, until a link changes.
+    /// The cached result of `nextDeadline`. Any change to a link invalidates it.
     private var knownDeadline: Instant?
     var indexByPeer: [Peer: Int] = [:]
     private(set) var indexByConnection: [ConnectionID: Int] = [:]
@@ -18,7 +18,7 @@ struct Network: Sendable {
     var random: PRNG
     private let reconnect: Backoff
 
-    /// The wall clock, for credentials that expire.
+    /// The wall-clock time, needed for credentials that expire.
     var wallTime = Timestamp(0)
 
     /// The cluster of the latest metadata, and the node of the group coordinator. New connections must reach them.
@@ -42,8 +42,8 @@ struct Network: Sendable {
 // MARK: - Requests
 
 extension Network {
-    /// Sends `request` to `peer` as soon as its connection stands, opening one if need be. What comes of
-    /// it is told as an event; if it cannot even leave by `deadline`, as a failure.
+    /// Queues `request` for `peer` and sends it once the connection is ready, connecting first if necessary. The result
+    /// is reported in `events`. The request fails if it cannot be sent by `deadline`.
     mutating func submit(
         _ request: OutgoingRequest, for purpose: RequestPurpose, to peer: Peer, deadline: Instant,
         now: Instant
@@ -64,14 +64,14 @@ extension Network {
         serve(index, now: now)
     }
 
-    /// Opens the connection to `peer` if there is none, now or after its pause.
+    /// Connects to `peer` if there is no connection, after the reconnect backoff if one is in effect.
     mutating func wantConnection(to peer: Peer, now: Instant) {
         guard let index = indexByPeer[peer], links[index].connection == nil else { return }
         links[index].isWanted = true
         serve(index, now: now)
     }
 
-    /// Does for a link what can be done now: opens it, or sends what waits.
+    /// Makes progress on a link: connects, re-authenticates or sends the queued requests.
     private mutating func serve(_ index: Int, now: Instant) {
         switch links[index].state {
         case .idle(let notBefore):
@@ -136,7 +136,7 @@ extension Network {
     }
 }
 
-// MARK: - Events of the world
+// MARK: - Network and timer events
 
 extension Network {
     mutating func connected(_ id: ConnectionID, now: Instant) {
@@ -159,7 +159,7 @@ extension Network {
                 deadline: now + min(configuration.greetingTimeout, configuration.requestTimeout)))
     }
 
-    /// A frame came, without its length.
+    /// Handles a received response frame, which has no length prefix.
     mutating func received(_ frame: SharedBytes, on id: ConnectionID, now: Instant) {
         guard let index = indexByConnection[id] else { return }
         guard let request = links[index].inFlight.first else {
@@ -218,7 +218,7 @@ extension Network {
         }
     }
 
-    /// The peer takes requests.
+    /// Marks the link as ready and sends its queued requests.
     mutating func opened(_ index: Int, on id: ConnectionID, now: Instant) {
         links[index].state = .ready(id)
         links[index].failures = 0
@@ -228,19 +228,19 @@ extension Network {
         sendWaiting(index, on: id, now: now)
     }
 
-    /// The connection ended, or did not come to be.
+    /// Handles a closed connection or a failed connection attempt.
     mutating func closed(_ id: ConnectionID, because reason: String, now: Instant) {
         guard let index = indexByConnection.removeValue(forKey: id) else { return }
         var reason = reason
         if configuration.tls == nil, case .negotiating = links[index].state {
-            // What an encrypted listener does with a plaintext client, and a broker that is still starting.
+            // A TLS listener closes a plaintext connection at this point. So does a broker that is still starting.
             reason +=
                 " at the first word: if its listener is encrypted, security.protocol must say so"
         }
         fail(index, because: reason, now: now)
     }
 
-    /// Ends a connection from this side; the transport's own `closed` for it will find nothing.
+    /// Closes a connection and fails its requests. A later `closed` event from the transport for it is ignored.
     mutating func drop(_ index: Int, because reason: String, now: Instant) {
         guard let id = links[index].connection else { return }
         indexByConnection[id] = nil
@@ -254,7 +254,7 @@ extension Network {
             because: reason, now: now)
     }
 
-    /// Ends a connection that is of no use, with the error that all hear who wait for it.
+    /// Closes an unusable connection and fails all its queued and in-flight requests with `error`.
     mutating func giveUp(_ index: Int, _ error: ClientError, now: Instant) {
         guard let id = links[index].connection else { return }
         indexByConnection[id] = nil
@@ -284,7 +284,7 @@ extension Network {
         events.append(.lost(links[index].peer))
     }
 
-    /// Gives up what is overdue.
+    /// Handles expired deadlines: throttle times, request timeouts, slow connection attempts and reconnect backoffs.
     mutating func advance(to now: Instant) {
         guard now >= nextDeadline() else { return }
         for index in links.indices where now >= links[index].nextDeadline {
@@ -313,7 +313,7 @@ extension Network {
         }
     }
 
-    /// When `advance` is due.
+    /// Returns the next time at which `advance` must run.
     mutating func nextDeadline() -> Instant {
         if let knownDeadline { return knownDeadline }
         let next = links.reduce(.distantFuture) { min($0, $1.nextDeadline) }
@@ -321,7 +321,7 @@ extension Network {
         return next
     }
 
-    /// Closes everything; what was under way fails.
+    /// Closes all connections and fails their requests.
     mutating func close(now: Instant) {
         for index in links.indices { drop(index, because: "the client is closed", now: now) }
     }

@@ -1,16 +1,16 @@
 internal import Bytes
 internal import Model
 
-/// What the network tells those who sent requests.
+/// A request result or connection state change that `Network` reports to the client's components.
 enum NetworkEvent: Sendable {
-    /// The answer's body, after its header.
+    /// A response arrived. `body` excludes the response header.
     case answered(RequestPurpose, version: Int16, body: SharedBytes)
-    /// The request left and no answer is to come (acks=0).
+    /// The request was sent and expects no response (acks=0).
     case sent(RequestPurpose)
-    /// There will be no answer. If the request was sent, it may have been carried out.
+    /// The request failed without a response. If `wasSent` is true, the server may have processed it.
     case failed(RequestPurpose, ClientError, wasSent: Bool)
-    /// A peer can be used again, or for the first time.
+    /// A peer's connection became ready for requests.
     case ready(Peer)
-    /// A peer's connection ended, or an attempt at one failed.
+    /// A peer's connection closed, or a connection attempt failed.
     case lost(Peer)
 }

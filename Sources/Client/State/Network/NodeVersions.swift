@@ -2,7 +2,7 @@ internal import Model
 public import Wire
 internal import WireMessages
 
-/// What one node speaks, as its answer to ApiVersions told.
+/// The API versions that one node supports, from its ApiVersions response.
 public struct NodeVersions: Hashable, Sendable {
     private var ranges: [ApiKey: ClosedRange<Int16>] = [:]
     /// Nil if the node does not report its identity.
@@ -18,10 +18,10 @@ public struct NodeVersions: Hashable, Sendable {
         }
     }
 
-    /// The versions the node offers of an API, nil if none.
+    /// The version range that the node supports for an API, or nil if it does not support the API.
     public subscript(_ key: ApiKey) -> ClosedRange<Int16>? { ranges[key] }
 
-    /// The newest version both sides speak, nil if there is none.
+    /// Returns the highest version that both the request and the node support, or nil if there is none.
     func best(for request: OutgoingRequest) -> Int16? {
         guard let offered = ranges[request.apiKey], offered.overlaps(request.versions) else {
             return nil

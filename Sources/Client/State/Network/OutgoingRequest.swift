@@ -2,14 +2,14 @@ internal import Bytes
 internal import Model
 public import Wire
 
-/// A request that waits for its version: only once the peer's versions are known can it be written.
+/// A request that has not been encoded yet. It is encoded once the peer's API versions are known.
 public struct OutgoingRequest: Sendable {
     public let apiKey: ApiKey
-    /// The versions that say what the sender means.
+    /// The versions that can express this request.
     let versions: ClosedRange<Int16>
     /// False for a produce request with acks=0.
     let expectsAnswer: Bool
-    /// How long the answer may take, where the server is asked to wait; nil: as `request.timeout.ms` says.
+    /// The response timeout for a request that the server may hold for long. If nil, `request.timeout.ms` applies.
     let answerLimit: Duration?
     private let message: any RequestMessage
     private let sizeHint: Int
@@ -26,7 +26,7 @@ public struct OutgoingRequest: Sendable {
         self.sizeHint = sizeHint
     }
 
-    /// The frame to send: length, header, body.
+    /// Encodes the request as a frame: length prefix, header and body.
     func frame(
         version: Int16, correlationID: Int32, clientID: Identifier
     ) throws(EncodeError) -> SharedBytes {
@@ -44,6 +44,6 @@ public struct OutgoingRequest: Sendable {
         return writer.finish()
     }
 
-    /// The message itself, for tests.
+    /// Returns the request message, for tests.
     public func message<M: RequestMessage>(as type: M.Type = M.self) -> M? { message as? M }
 }

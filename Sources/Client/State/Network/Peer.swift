@@ -1,37 +1,38 @@
 public import Model
 
-/// Whom a connection goes to: a server of the configuration, whose node id is not known, or a node.
+/// The remote end of a connection: a bootstrap server whose node ID is unknown, a node, or the group coordinator.
 public enum Peer: Hashable, Sendable {
-    /// Index into the configured servers.
+    /// An index into the configured bootstrap servers.
     case bootstrap(Int)
     case node(BrokerID)
-    /// The coordinator of the consumer's group: a connection of its own to a node, for the coordinator may
-    /// keep a JoinGroup for minutes, and answers come in order.
+    /// The group coordinator. It has a dedicated connection, because it may hold a JoinGroup request for minutes, which
+    /// would block all later responses on that connection.
     case coordinator
 }
 
-/// One attempt at a connection, never used twice: what comes late from an old one is ignored.
+/// The ID of one connection attempt. IDs are never reused, so late events from an old connection are ignored.
 public struct ConnectionID: Hashable, Sendable {
     public let rawValue: UInt64
 }
 
-/// What an operation of the `Admin` is known by until it is done.
+/// The ID of a pending one-off request, such as a request of `Admin`.
 public struct CallID: Hashable, Sendable {
     public let rawValue: UInt64
 }
 
-/// Why a request was sent: it comes back with the answer, so nobody keeps a table of what is under way.
+/// A tag that identifies the sender of a request. `Network` returns it with the result, which routes the result to the
+/// right component.
 enum RequestPurpose: Hashable, Sendable {
     case metadata
     case call(CallID)
     case initProducerID
-    /// The number of the request among the producer's.
+    /// A Produce request, with the producer's ID for that request.
     case produce(UInt64)
     case fetch(BrokerID)
     case listOffsets(BrokerID)
-    /// With the membership in which it was asked.
+    /// A consumer group request, with the value of `GroupCore.membership` at the time it was sent.
     case group(GroupQuestion, membership: Int)
-    /// A leader, of a share consumer.
+    /// A ShareFetch or ShareAcknowledge request to a partition leader.
     case share(BrokerID)
     case shareGroup(ShareQuestion, membership: Int)
 }

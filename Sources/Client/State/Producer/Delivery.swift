@@ -1,16 +1,16 @@
 public import Model
 
-/// What became of one batch: of all its records alike.
+/// The result of producing one batch. It applies to all records in the batch.
 public struct Delivery: Sendable {
     public enum Outcome: Hashable, Sendable {
-        /// Written, the first record at `baseOffset` (`.none` if unknown).
+        /// The batch was written, with its first record at `baseOffset` (`.none` if unknown).
         case written(baseOffset: Offset, appendTime: Timestamp)
         case failed(ClientError)
     }
 
-    /// `nil` partition number (-1) for records that never got one.
+    /// The batch's partition. The partition number is -1 for a record that failed before it was assigned a partition.
     public let partition: TopicPartition
-    /// What the sender called its records, in their order in the batch.
+    /// The caller's tokens for the records, in batch order.
     public let tokens: [UInt64]
     public let outcome: Outcome
 }

@@ -1,7 +1,7 @@
 internal import Bytes
 
-/// MurmurHash2, 32 bits, with the seed Kafka's producers use: which partition a key belongs to must be the
-/// same from every client.
+/// The 32-bit MurmurHash2 with the seed that Kafka's producers use, so that all clients map a key to the same
+/// partition.
 enum Murmur2 {
     private static let seed: UInt32 = 0x9747_b28c
     private static let multiplier: UInt32 = 0x5bd1_e995
@@ -28,7 +28,7 @@ enum Murmur2 {
         return hash ^ (hash >> 15)
     }
 
-    /// The partition of `key` among `count`.
+    /// Returns the partition for `key` in a topic with `count` partitions.
     static func partition(of key: SharedBytes, among count: Int) -> Int32 {
         precondition(count > 0, "a topic has partitions")
         return Int32(Int(hash(key) & 0x7fff_ffff) % count)

@@ -3,12 +3,12 @@ internal import Compression
 internal import Model
 internal import Records
 
-/// The records of one partition that wait for their acknowledgement: the batch being filled, closed ones in
-/// order, and those under way.
+/// The producer's unacknowledged batches for one partition: the open batch, the closed batches and the in-flight
+/// batches.
 ///
-/// Order is kept like this: a batch leaves only behind all earlier ones, on the connection they are on; one
-/// that must be sent again goes back to the front and holds up the rest. Brokers check the same by sequence
-/// number, so a batch that overtook another is refused, not misplaced.
+/// To preserve order, a batch is sent only after all earlier batches and on the same connection as those in flight. A
+/// batch that needs a retry returns to the front of the queue and blocks later batches. Brokers also check sequence
+/// numbers, so they reject an out-of-order batch rather than append it.
 final class PartitionQueue {
     let partition: TopicPartition
     private let configuration: ProducerConfiguration
@@ -19,24 +19,25 @@ final class PartitionQueue {
     private(set) var openedAt = Instant.zero
     private var openFirstAppend: UInt64 = 0
 
-    /// Closed, in order; those to be sent again first.
+    /// The closed batches that wait to be sent, in order. Batches to retry come first.
     private(set) var closed: [ProducerBatch] = []
-    /// Under way, in order of sequence.
+    /// The in-flight batches, in sequence order.
     private(set) var underWay: [ProducerBatch] = []
-    /// The connection that `underWay` is on.
+    /// The connection that carries the in-flight batches.
     var connection: ConnectionID?
 
     private(set) var identity: ProducerIdentity?
     private(set) var nextSequence: Int32 = 0
     private var wantsNewEpoch = false
 
-    /// Whether the producer looks after it: from its first record until it is idle.
+    /// True while the queue is in the producer's `active` list, which is from its first record until it is idle.
     var isActive = false
-    /// A failed batch is not sent again before then, unless the leader has changed since.
+    /// The end of the retry backoff. A leader change ends the backoff early.
     var notBefore = Instant.zero
-    /// Since when the topic has fewer partitions: made anew, or told by a server that is behind.
+    /// The time since which the metadata has not listed this partition. Either the topic was recreated with fewer
+    /// partitions, or the metadata came from a lagging server.
     var missingSince: Instant?
-    /// The leader epoch that the last batch was sent under.
+    /// The leader epoch at the time the last batch was sent.
     var triedEpoch = LeaderEpoch.none
 
     init(_ partition: TopicPartition, _ configuration: ProducerConfiguration) {
@@ -49,13 +50,13 @@ final class PartitionQueue {
 
     private var openSize: Int { open?.sizeInBytes ?? 0 }
 
-    /// The number of the oldest record that is still here.
+    /// The append number of the oldest record in the queue.
     var oldestAppend: UInt64? {
         let batches = (underWay + closed).map(\.firstAppend)
         return (open == nil ? batches : batches + [openFirstAppend]).min()
     }
 
-    /// When the first batch runs out of time.
+    /// The time at which the oldest batch reaches its delivery timeout.
     var nextExpiry: Instant {
         var oldest = open == nil ? Instant.distantFuture : openedAt
         if let first = closed.first { oldest = min(oldest, first.createdAt) }
@@ -63,9 +64,9 @@ final class PartitionQueue {
         return isIdle ? .distantFuture : oldest + configuration.deliveryTimeout
     }
 
-    // MARK: Filling
+    // MARK: Appending
 
-    /// Adds a record; `size` is the most it can take.
+    /// Appends a record to the open batch. `size` is an upper bound on the record's encoded size.
     func append(
         key: SharedBytes?, value: SharedBytes?, headers: [RecordHeader], timestamp: Timestamp,
         size: Int, token: UInt64, number: UInt64, now: Instant
@@ -78,7 +79,7 @@ final class PartitionQueue {
         if openSize >= configuration.batchBytes { close() }
     }
 
-    /// The room a batch begins with; a larger one grows.
+    /// The cap on a batch's initial buffer capacity in bytes. The buffer grows as needed.
     private static let initialRoomMax = 64 << 10
 
     private func start(size: Int, number: UInt64, now: Instant) {
@@ -93,7 +94,7 @@ final class PartitionQueue {
         openFirstAppend = number
     }
 
-    /// Closes the batch being filled.
+    /// Closes the open batch.
     func close() {
         guard let builder = open.take() else { return }
         let count = builder.recordCount
@@ -112,13 +113,14 @@ final class PartitionQueue {
 
     // MARK: Sending
 
-    /// Closes the batch being filled if it has waited long enough or `isHurried`.
+    /// Closes the open batch if no closed batch is waiting and either its linger time has passed or `isHurried` is
+    /// true.
     func closeIfDue(now: Instant, isHurried: Bool) {
         guard open != nil, closed.isEmpty else { return }
         if isHurried || now >= openedAt + configuration.linger { close() }
     }
 
-    /// Whether the first closed batch may leave on `connection` now.
+    /// Returns true if the first closed batch may be sent on `connection` now.
     func maySend(on connection: ConnectionID, leaderEpoch: LeaderEpoch, now: Instant) -> Bool {
         guard let first = closed.first else { return false }
         guard now >= notBefore || leaderEpoch > triedEpoch else { return false }
@@ -132,7 +134,8 @@ final class PartitionQueue {
             && Self.isBefore(last.base, sequence.base)
     }
 
-    /// Takes the first closed batch, numbered if `identity` is given.
+    /// Moves the first closed batch in flight and returns it. If `identity` is given, assigns the batch a sequence
+    /// number unless it already has one.
     func send(
         on connection: ConnectionID, leaderEpoch: LeaderEpoch, identity fresh: ProducerIdentity?
     ) -> ProducerBatch {
@@ -153,9 +156,9 @@ final class PartitionQueue {
         nextSequence = RecordBatchHeader.sequence(nextSequence, advancedBy: batch.recordCount)
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
-    /// Whether no earlier batch of the same identity waits for its answer or to be sent again.
+    /// Returns true if no earlier batch with the same producer ID and epoch is in flight or waiting for a retry.
     func isFirst(_ batch: ProducerBatch) -> Bool {
         guard let sequence = batch.sequence else { return true }
         return (underWay + closed).allSatisfy { other in
@@ -165,7 +168,7 @@ final class PartitionQueue {
         }
     }
 
-    /// The batch is done with, well or not.
+    /// Removes a batch that was acknowledged or has failed.
     func settle(_ batch: ProducerBatch) {
         if let index = underWay.firstIndex(where: { $0 === batch }) {
             underWay.remove(at: index)
@@ -174,7 +177,7 @@ final class PartitionQueue {
         }
     }
 
-    /// Puts a batch back to be sent again, before all that are later.
+    /// Requeues a batch for a retry, ahead of all later batches.
     func putBack(_ batch: ProducerBatch) {
         underWay.removeAll { $0 === batch }
         batch.flight = nil
@@ -190,18 +193,18 @@ final class PartitionQueue {
         closed.insert(batch, at: index ?? closed.count)
     }
 
-    /// Puts a batch back in halves, because it was too large.
+    /// Splits a batch that was rejected as too large and requeues both halves.
     func split(_ batch: ProducerBatch) {
         settle(batch)
         for half in batch.halved() { putBack(half) }
     }
 
-    /// Asks for a new epoch, because the broker does not know what came before; it begins once nothing is
-    /// under way any more.
+    /// Requests an epoch bump because the broker has no state for the preceding sequence numbers. The bump happens once
+    /// no batch is in flight.
     func wantNewEpoch() { wantsNewEpoch = true }
 
-    /// Begins the new epoch if it is wanted and nothing is in its way. Batches that wait are numbered anew;
-    /// when the epochs of a producer id have run out, with another id.
+    /// Bumps the epoch if that was requested and no batch is in flight. Queued batches get new sequence numbers. If the
+    /// epoch is exhausted, clears `identity` so that a new producer ID is used.
     func raiseEpochIfWanted() {
         guard wantsNewEpoch, underWay.isEmpty else { return }
         wantsNewEpoch = false
@@ -212,15 +215,15 @@ final class PartitionQueue {
         }
     }
 
-    /// Numbers what comes from now on anew, for a producer of another epoch.
+    /// Resets the sequence numbers for a transaction with a new producer epoch.
     func beginTransaction() {
         precondition(isIdle, "a transaction ends when all its records are written")
         identity = nil
         nextSequence = 0
     }
 
-    /// Takes back what is under way to a leader that has been replaced. Brokers tell duplicates of numbered
-    /// batches, so they may be sent to its successor without waiting for what the old one says.
+    /// Requeues the batches that are in flight to a former leader. Brokers deduplicate by sequence number, so the
+    /// batches can be sent to the new leader without waiting for the old leader's response.
     func withdraw() {
         for batch in underWay.reversed() {
             batch.flight = nil
@@ -230,8 +233,8 @@ final class PartitionQueue {
         notBefore = .zero
     }
 
-    /// Takes out batches whose time is over, in order. Nobody waits for the answer to one that is under way: it may be
-    /// written all the same.
+    /// Removes and returns the batches whose delivery timeout has expired, in order. This includes in-flight batches,
+    /// which the broker may still write.
     func takeExpired(now: Instant) -> [ProducerBatch] {
         guard now >= nextExpiry else { return [] }
         let limit = configuration.deliveryTimeout
@@ -247,21 +250,22 @@ final class PartitionQueue {
         return Array(unanswered) + expired
     }
 
-    /// Takes out what is not under way.
+    /// Removes and returns all batches that are not in flight.
     func takeWaiting() -> [ProducerBatch] {
         close()
         defer { closed = [] }
         return closed
     }
 
-    /// Takes out everything, for a client that is closed.
+    /// Removes and returns all batches when the client closes.
     func takeAll() -> [ProducerBatch] {
         close()
         defer { (closed, underWay) = ([], []) }
         return underWay + closed
     }
 
-    /// Sequence numbers wrap at 2^31; at most five batches apart, so half the circle tells the order.
+    /// Compares sequence numbers, which wrap at 2^31. Compared batches are at most five apart, so `a` precedes `b` if
+    /// the distance is less than half the range.
     private static func isBefore(_ a: Int32, _ b: Int32) -> Bool {
         let distance = (Int64(b) - Int64(a)) & Int64(Int32.max)
         return distance != 0 && distance < 1 << 30

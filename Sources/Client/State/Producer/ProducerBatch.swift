@@ -2,31 +2,31 @@ internal import Bytes
 internal import Model
 internal import Records
 
-/// Who writes, for brokers to tell duplicates (KIP-98).
+/// The producer ID and epoch, which brokers use to detect duplicates (KIP-98).
 struct ProducerIdentity: Hashable, Sendable {
     let id: ProducerID
     let epoch: Int16
 }
 
-/// A closed batch on its way: a class, because it moves between the queue, requests and back.
+/// A closed record batch and its delivery state. It is a class because the partition queue and requests share it.
 final class ProducerBatch {
     let bytes: SharedBytes
     let tokens: [UInt64]
     let recordCount: Int32
-    /// What it takes of the producer's buffer.
+    /// The number of bytes that the batch reserves in the producer's buffer.
     let bufferBytes: Int
-    /// When its first record was given to the producer: what the delivery timeout counts from.
+    /// The time at which the producer received the first record. The delivery timeout starts then.
     let createdAt: Instant
-    /// The number of its first record among all given to the producer: what a flush goes by.
+    /// The append number of the first record, counted over all of the producer's records. Flushes compare against it.
     let firstAppend: UInt64
 
-    /// Sequence number of the first record, and whose; nil until it is first sent.
+    /// The base sequence number with its producer ID and epoch. Nil until the batch is first sent.
     private(set) var sequence: (base: Int32, identity: ProducerIdentity)?
     var attempts = 0
-    /// The request it is under way in; an answer to any other is late.
+    /// The ID of the in-flight request that carries the batch. Responses to other requests are stale for this batch.
     var flight: UInt64?
     var lastFailure: String?
-    /// An attempt has ended of which nobody knows whether the broker wrote the batch.
+    /// True if an attempt ended with an unknown outcome, so the broker may have written the batch.
     var mayBeWritten = false
 
     init(
@@ -41,7 +41,8 @@ final class ProducerBatch {
         self.firstAppend = firstAppend
     }
 
-    /// Numbers the batch. Requests hold a copy of the bytes, so writing here changes nothing under way.
+    /// Writes the producer ID, epoch and base sequence into the header and updates the CRC. Encoded requests hold a
+    /// copy of the bytes, so in-flight requests are not affected.
     func number(from base: Int32, identity: ProducerIdentity) {
         sequence = (base, identity)
         bytes.overwrite(identity.id.rawValue, at: RecordBatchHeader.At.producerID)
@@ -51,8 +52,8 @@ final class ProducerBatch {
         bytes.overwrite(crc, at: RecordBatchHeader.At.crc)
     }
 
-    /// The same records in two batches, for a broker that takes none of this size. They keep their numbers, which count
-    /// records: brokers see no gap.
+    /// Splits the batch in two after a broker rejected it as too large. The records keep their sequence numbers, so the
+    /// broker sees no gap.
     func halved() -> [ProducerBatch] {
         precondition(recordCount > 1, "a record is not divided")
         let middle = tokens.count / 2
@@ -65,7 +66,7 @@ final class ProducerBatch {
             bytes: packed(range), tokens: Array(tokens[range]),
             recordCount: Int32(range.count),
             bufferBytes: range.lowerBound == 0 ? half : bufferBytes - half, createdAt: createdAt,
-            // The records before it were given one by one.
+            // Each preceding record in the batch used one append number.
             firstAppend: firstAppend + UInt64(range.lowerBound))
         part.attempts = attempts
         part.mayBeWritten = mayBeWritten
@@ -77,7 +78,7 @@ final class ProducerBatch {
         return part
     }
 
-    /// Some of the records as a batch of their own.
+    /// Encodes a range of the records as a new batch.
     private func packed(_ range: Range<Int>) -> SharedBytes {
         do {
             let whole = try RecordBatchView(bytes)
@@ -101,8 +102,8 @@ final class ProducerBatch {
         }
     }
 
-    /// Takes the number back, so that the next sending gives it one of a new epoch: it lies behind a batch that is not
-    /// in the log, so it is not there either.
+    /// Clears the sequence number, so that the next send assigns one in the new epoch. The batch follows a batch that
+    /// is not in the log, so it cannot be in the log either.
     func unnumber() {
         sequence = nil
         mayBeWritten = false

@@ -4,7 +4,7 @@ internal import Wire
 internal import WireMessages
 
 extension ProducerCore {
-    /// What is still under way in a request that has ended.
+    /// Removes a completed request and returns those of its batches that have not expired or been requeued since.
     private mutating func take(
         _ id: UInt64
     ) -> [(queue: PartitionQueue, batch: ProducerBatch)] {
@@ -13,7 +13,7 @@ extension ProducerCore {
         return request.batches.filter { $0.batch.flight == id }
     }
 
-    /// The request left, and no answer is to come.
+    /// Completes the batches of a request that was sent and expects no response (acks=0).
     mutating func sent(_ id: UInt64, effects: inout [ClientEffect]) {
         let batches = take(id)
         for (queue, batch) in batches {
@@ -23,7 +23,7 @@ extension ProducerCore {
         }
     }
 
-    /// The connection broke, or the request could not be sent: all its batches are tried again.
+    /// Handles a request that got no response. Retries its batches if the error is retriable, and fails them otherwise.
     mutating func requestFailed(
         _ id: UInt64, _ error: ClientError, metadata: inout MetadataCache, now: Instant,
         effects: inout [ClientEffect]
@@ -100,7 +100,7 @@ extension ProducerCore {
         return nil
     }
 
-    /// The broker does not know the batch's producer, or not what came before it.
+    /// Errors that indicate that the broker does not recognize the batch's producer ID, epoch or preceding sequence.
     private static let sequenceRefusals: [ErrorCode] = [
         .outOfOrderSequenceNumber, .unknownProducerId, .invalidProducerEpoch,
     ]
@@ -125,11 +125,11 @@ extension ProducerCore {
         case .messageTooLarge where batch.recordCount > 1:
             queue.split(batch)
         case _ where code.advice != .fail:
-            // Only this one is always said before anything is written.
+            // Only NOT_ENOUGH_REPLICAS is always returned before the append.
             if code != .notEnoughReplicas { batch.mayBeWritten = true }
             if code.advice == .refreshAndRetry { metadata.requestUpdate() }
             retry(batch, of: queue, because: code.name, now: now)
-            // Whoever follows the leader is known at once: no pause (KIP-951).
+            // If the response names the new leader, the retry skips the backoff (KIP-951).
             _ = metadata.leaderChanged(
                 of: queue.partition, to: BrokerID(result.currentLeader.leaderID),
                 epoch: LeaderEpoch(result.currentLeader.leaderEpoch))
@@ -139,12 +139,12 @@ extension ProducerCore {
         }
     }
 
-    /// The broker saw a gap. If an earlier batch is still to be sent again, that is the gap, and it will
-    /// close. If not, the broker has lost, or never saw, what came before, and a batch that no attempt can have written
-    /// is not in the log: it goes again in a new epoch, where any broker begins to count anew.
+    /// Handles a sequence gap reported by the broker. If an earlier batch is still pending, its retry will close the
+    /// gap. Otherwise the broker has lost or never received the preceding batches. If no earlier attempt can have
+    /// written this batch, the producer retries it in a new epoch, which restarts the sequence on every broker.
     ///
-    /// One that may have been written fails: brokers remember five batches of a producer, and after a restart the last
-    /// one alone, so what they refuse may lie in the log already.
+    /// A batch that may have been written fails instead. Brokers keep only the last five batches of a producer, and
+    /// only the last one after a restart, so a rejected batch may already be in the log.
     private mutating func sequenceRefused(
         _ batch: ProducerBatch, of queue: PartitionQueue, code: ErrorCode, now: Instant,
         effects: inout [ClientEffect]
@@ -153,7 +153,7 @@ extension ProducerCore {
             retry(batch, of: queue, because: code.name, now: now)
             return
         }
-        // The epoch of a transaction's producer is the coordinator's to raise.
+        // Only the transaction coordinator may bump the epoch of a transactional producer.
         guard configuration.transactionalID == nil, !batch.mayBeWritten else {
             let message = batch.mayBeWritten ? "An earlier attempt may have written it." : nil
             settle(
@@ -174,7 +174,7 @@ extension ProducerCore {
         batch.lastFailure = reason
         queue.putBack(batch)
         let pause = retry.pause(after: max(batch.attempts, 1), using: &random)
-        // The partition waits as long as its first batch: the others come behind it.
+        // The first batch determines the partition's backoff, because all others are queued behind it.
         if queue.closed.first === batch { queue.notBefore = now + pause }
     }
 }

@@ -2,17 +2,17 @@ internal import Bytes
 internal import Model
 internal import Records
 
-/// What became of a record that was given to the producer.
+/// The result of appending a record to the producer's buffer.
 public enum AppendOutcome: Hashable, Sendable {
-    /// A `Delivery` will follow.
+    /// The record was buffered. A `Delivery` will report its result.
     case taken
-    /// There is no room; try again after `bufferHasRoom`.
+    /// The buffer is full. Retry after the `bufferHasRoom` effect.
     case bufferFull
 }
 
 extension ProducerCore {
-    /// Takes a record over. `token` comes back in its `Delivery`. Throws for a record that can never be
-    /// sent.
+    /// Appends a record to the buffer. Its `Delivery` will contain `token`. Throws if the record is too large or names
+    /// a partition that does not exist.
     mutating func append(
         _ record: ProducerRecord, token: UInt64, metadata: inout MetadataCache, now: Instant,
         wallTime: Timestamp
@@ -50,7 +50,7 @@ extension ProducerCore {
         return .taken
     }
 
-    /// The producer's own number of a topic; a new one is asked for.
+    /// Returns the topic's index in `topics`. Registers a new topic and requests its metadata.
     private mutating func index(of name: Identifier, metadata: inout MetadataCache) -> Int {
         if let index = topicIndex[name] { return index }
         let index = topics.count
@@ -89,7 +89,8 @@ extension ProducerCore {
 
     // MARK: Metadata
 
-    /// The layout changed: new partitions get queues, and records that waited for their topic go on.
+    /// Applies new metadata: requeues batches in flight to former leaders, creates queues for new partitions and
+    /// enqueues the records that waited for their topic.
     mutating func metadataChanged(
         _ metadata: MetadataCache, now: Instant, effects: inout [ClientEffect]
     ) {
@@ -153,7 +154,7 @@ extension ProducerCore {
         }
     }
 
-    /// No server takes anything of this client: records that wait for their topic need not wait.
+    /// Fails the records that wait for topic metadata after authentication has failed.
     mutating func notLetIn(_ error: ClientError, effects: inout [ClientEffect]) {
         for index in topics.indices { failWaiting(of: index, with: error, effects: &effects) }
     }
@@ -177,7 +178,7 @@ extension ProducerCore {
         checkFlush(effects: &effects)
     }
 
-    /// Fails records whose topic did not become known in time.
+    /// Fails the records whose topic metadata did not arrive within `max.block.ms`.
     mutating func expireWaiting(
         metadata: MetadataCache, now: Instant, effects: inout [ClientEffect]
     ) {

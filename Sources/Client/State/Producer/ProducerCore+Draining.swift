@@ -5,7 +5,7 @@ internal import Wire
 internal import WireMessages
 
 extension ProducerCore {
-    /// Fails what is overdue and sends what is due.
+    /// Fails expired records and sends the batches that are ready.
     mutating func drain(
         network: inout Network, metadata: inout MetadataCache, now: Instant,
         effects: inout [ClientEffect]
@@ -35,8 +35,8 @@ extension ProducerCore {
         sendDue(network: &network, metadata: &metadata, now: now)
     }
 
-    /// Looks at the layout again while an answer is overdue: its broker may hang, and the kernel that keeps
-    /// the connection open would hide that.
+    /// Refreshes the metadata while a response is overdue. The broker may be hung even though its kernel keeps the
+    /// connection open.
     private mutating func suspect(metadata: inout MetadataCache, now: Instant) {
         guard now >= nextSuspicion else { return }
         guard requests.values.contains(where: { now >= $0.suspicion }) else { return }
@@ -44,9 +44,9 @@ extension ProducerCore {
         metadata.requestUpdate()
     }
 
-    // MARK: Identity
+    // MARK: Producer ID
 
-    /// Whether batches can be numbered, if they must be; asks for a producer id when one is needed.
+    /// Returns true if the producer has a producer ID or needs none. Otherwise sends InitProducerId when it is due.
     private mutating func prepareIdentity(
         network: inout Network, metadata: MetadataCache, now: Instant
     ) -> Bool {
@@ -88,8 +88,8 @@ extension ProducerCore {
             ProducerIdentity(id: ProducerID(answer.producerID), epoch: answer.producerEpoch))
     }
 
-    /// Asked again after a pause, until the records that wait for it run out of time. Those that wait fail at once if
-    /// it is refused for good; later ones ask again.
+    /// Schedules another InitProducerId attempt after a backoff. Attempts continue until the waiting records expire. A
+    /// non-retriable error fails the waiting records immediately, and later records trigger a new attempt.
     mutating func identityFailed(
         _ error: ClientError, now: Instant, effects: inout [ClientEffect]
     ) {
@@ -106,7 +106,7 @@ extension ProducerCore {
 
     // MARK: Requests
 
-    /// The batches of one request being put together.
+    /// A Produce request under construction.
     private struct Draft {
         let node: BrokerID
         let connection: ConnectionID
@@ -114,8 +114,8 @@ extension ProducerCore {
         var batches: [(queue: PartitionQueue, batch: ProducerBatch)] = []
     }
 
-    /// Rounds over the queues until no broker can take more. Each round makes one request per broker at
-    /// most, with one batch per partition, as the protocol has it.
+    /// Makes passes over the queues until no broker can accept another request. Each pass builds at most one request
+    /// per broker, with one batch per partition as the protocol requires.
     private mutating func sendDue(
         network: inout Network, metadata: inout MetadataCache, now: Instant
     ) {
@@ -128,7 +128,7 @@ extension ProducerCore {
             for draft in drafts {
                 submit(draft, network: &network, metadata: metadata, now: now)
             }
-            // The queue that was first must not always be: a request may be full before the last.
+            // Rotate the queues for fairness, because a request may fill up before the last queue is reached.
             if active.count > 1 { active.append(active.removeFirst()) }
             for queue in active { queue.closeIfDue(now: now, isHurried: isHurried) }
         }
@@ -196,8 +196,8 @@ extension ProducerCore {
         requests[id] = Request(
             node: draft.node, batches: draft.batches, suspicion: now + patience)
         requestsByNode[draft.node, default: 0] += 1
-        // zstd needs version 7; from 12 on a record takes its partition into the transaction; topic ids replace
-        // names in 13.
+        // zstd requires version 7. Version 12 adds the partition to the transaction implicitly. Version 13 replaces
+        // topic names with topic IDs.
         let lowest: Int16 =
             configuration.transactionalID != nil ? 12 : configuration.compression == .zstd ? 7 : 3
         let highest = hasIDs ? ProduceRequest.validVersions.upperBound : 12
@@ -209,9 +209,9 @@ extension ProducerCore {
             deadline: now + network.configuration.requestTimeout, now: now)
     }
 
-    // MARK: Time
+    // MARK: Deadlines
 
-    /// When `drain` is due without an event.
+    /// Returns the time at which `drain` must run if no event arrives first.
     mutating func nextDeadline(now: Instant) -> Instant {
         var next = Instant.distantFuture
         if case .unknown(let notBefore, _) = identity, notBefore > now, !active.isEmpty {

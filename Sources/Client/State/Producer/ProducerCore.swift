@@ -4,17 +4,18 @@ internal import Records
 internal import Wire
 internal import WireMessages
 
-/// What a producer decides: where records go, when batches leave, and what their answers mean.
+/// The producer state machine. It partitions and batches records, builds Produce requests and handles their responses.
+/// It corresponds to Kafka's `RecordAccumulator` and `Sender`.
 ///
-/// A record is put into its partition's queue at once if the topic is known, else it waits for metadata.
-/// `drain` sends what is due, one request per broker with a batch of each partition it leads, and at most
-/// `inFlightMax` of them at a time. Every record ends in exactly one `Delivery`, at the latest when its
-/// delivery timeout has passed.
+/// A record goes directly into its partition's queue if the topic's metadata is known, and waits for metadata
+/// otherwise. `drain` sends the ready batches: each request carries one batch per partition that the broker leads, and
+/// at most `inFlightMax` requests are in flight per broker. Every record completes in exactly one `Delivery`, at the
+/// latest when its delivery timeout expires.
 ///
-/// Numbered batches (KIP-98) follow the Java producer with one difference: each partition has an epoch of
-/// its own above the producer id's, so that a lost sequence on one does not disturb the others.
+/// Idempotence (KIP-98) follows the Java producer with one difference. Each partition bumps its own epoch, starting
+/// from the producer ID's epoch, so that a sequence error on one partition does not affect the others.
 struct ProducerCore {
-    /// A record of a topic that is not known yet.
+    /// A record that waits for its topic's metadata.
     struct WaitingRecord: Sendable {
         let record: ProducerRecord
         let token: UInt64
@@ -25,29 +26,29 @@ struct ProducerCore {
         let deadline: Instant
     }
 
-    /// What the producer keeps for a topic.
+    /// The producer's state for one topic.
     struct Topic {
         let name: Identifier
-        /// Of every partition that it ever had.
+        /// One queue for every partition that the topic has ever had.
         var queues: [PartitionQueue] = []
-        /// How many it has now; 0 while it is not known.
+        /// The current partition count, or 0 while it is unknown.
         var count = 0
         var available: [Int32] = []
         var sticky: StickyPartitioner
         var waiting: [WaitingRecord] = []
     }
 
-    /// A request under way.
+    /// An in-flight Produce request.
     struct Request {
         let node: BrokerID
         let batches: [(queue: PartitionQueue, batch: ProducerBatch)]
-        /// When its answer is taken for overdue.
+        /// The time at which the response becomes overdue and triggers a metadata refresh.
         let suspicion: Instant
     }
 
     enum Identity: Hashable, Sendable {
         case notNeeded
-        /// To be asked for, not before then.
+        /// The producer needs a producer ID and may request one from `notBefore`.
         case unknown(notBefore: Instant, failures: Int)
         case asked(failures: Int)
         case known(ProducerIdentity)
@@ -56,22 +57,23 @@ struct ProducerCore {
     let configuration: ProducerConfiguration
     let retry: Backoff
     let patience: Duration
-    /// No new question about the layout for the sake of overdue answers before then.
+    /// The earliest time at which an overdue response may trigger another metadata refresh.
     var nextSuspicion = Instant.zero
     var topics: [Topic] = []
     var topicIndex: [Identifier: Int] = [:]
-    /// Queues with something in them, in the order in which they got it.
+    /// The non-empty queues. New ones are added at the end.
     var active: [PartitionQueue] = []
     var requests: [UInt64: Request] = [:]
     var requestsByNode: [BrokerID: Int] = [:]
     var nextRequest: UInt64 = 0
     var identity: Identity
     var random: PRNG
-    /// Records given to the producer so far.
+    /// The number of records appended so far, which is also the next record's append number.
     var appended: UInt64 = 0
     private(set) var bufferUsed = 0
     private var hasRefused = false
-    /// Records up to this number are hurried, and told as `flushed` when they are gone.
+    /// The append number that ends the pending flush. The producer does not linger during a flush, and emits `flushed`
+    /// once all records below this number have completed.
     var flushTarget: UInt64?
 
     init(_ configuration: ProducerConfiguration, client: ClientConfiguration, random: PRNG) {
@@ -86,7 +88,8 @@ struct ProducerCore {
         }
     }
 
-    /// Records given from now on are of a transaction of this producer. All before are done with.
+    /// Makes subsequent records part of a transaction with this producer ID and epoch. All earlier records must have
+    /// completed.
     mutating func beginTransaction(as producer: ProducerIdentity) {
         precondition(configuration.transactionalID != nil, "the producer has transactions")
         for topic in topics {
@@ -95,10 +98,10 @@ struct ProducerCore {
         identity = .known(producer)
     }
 
-    // MARK: The buffer
+    // MARK: Buffer accounting
 
-    /// Takes room for a record. False if there is none: the caller tries again after `bufferHasRoom`.
-    /// A record is let in when it is the only one, however large.
+    /// Reserves buffer space for a record. Returns false if the buffer is full; the caller retries after
+    /// `bufferHasRoom`. An empty buffer accepts a record of any size.
     mutating func reserve(_ size: Int) -> Bool {
         guard bufferUsed == 0 || bufferUsed + size <= configuration.bufferBytes else {
             hasRefused = true
@@ -116,12 +119,12 @@ struct ProducerCore {
         effects.append(.bufferHasRoom)
     }
 
-    /// Whether records are let go without lingering: room is short, or somebody waits for all.
+    /// True if batches are sent without lingering, because the buffer is full or a flush is pending.
     var isHurried: Bool { hasRefused || flushTarget != nil }
 
-    // MARK: Ends
+    // MARK: Completion, flush and close
 
-    /// A batch is done with.
+    /// Completes a batch: emits its `Delivery` and releases its buffer space.
     mutating func settle(
         _ batch: ProducerBatch, of queue: PartitionQueue, _ outcome: Delivery.Outcome,
         effects: inout [ClientEffect]
@@ -134,7 +137,7 @@ struct ProducerCore {
         checkFlush(effects: &effects)
     }
 
-    /// Everything given so far is sent without lingering; `flushed` follows once it is done with.
+    /// Sends all buffered records without lingering, and emits `flushed` when they have completed.
     mutating func flush(effects: inout [ClientEffect]) {
         flushTarget = max(flushTarget ?? 0, appended)
         checkFlush(effects: &effects)
@@ -152,7 +155,7 @@ struct ProducerCore {
         effects.append(.flushed)
     }
 
-    /// Fails everything that is left.
+    /// Fails all remaining records with `closed`.
     mutating func close(effects: inout [ClientEffect]) {
         for queue in active {
             for batch in queue.takeAll() {

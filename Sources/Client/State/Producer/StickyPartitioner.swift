@@ -1,8 +1,8 @@
 internal import Model
 
-/// Chooses partitions for records without a key: one partition until a batch's worth has gone there, then
-/// another at random (KIP-480, KIP-794 without its weighing by queue length). Batches fill better than
-/// when records are dealt out one by one.
+/// The partitioner for records without a key. It sends one batch's worth of bytes to a partition and then switches to
+/// another at random (KIP-480, and KIP-794 without the weighting by queue length). This fills batches better than
+/// round-robin partitioning.
 struct StickyPartitioner: Sendable {
     private var current: Int32?
     private var bytesOnCurrent = 0
@@ -10,8 +10,8 @@ struct StickyPartitioner: Sendable {
 
     init(stickyBytes: Int) { self.stickyBytes = max(stickyBytes, 1) }
 
-    /// The partition for a record of `size` bytes. `available` are partitions with a leader, ascending; if
-    /// there are none, all `count` are eligible.
+    /// Returns the partition for a record of `size` bytes. `available` lists the partitions with a leader in ascending
+    /// order. If it is empty, all `count` partitions are eligible.
     mutating func partition(
         forRecordOf size: Int, available: [Int32], count: Int, using random: inout PRNG
     ) -> Int32 {
@@ -26,7 +26,7 @@ struct StickyPartitioner: Sendable {
         return chosen
     }
 
-    /// Forgets the choice: the partition's leader is gone or the partitions changed.
+    /// Clears the current partition after a leader was lost or the topic's partitions changed.
     mutating func moveOn() { current = nil }
 
     private func choose(available: [Int32], count: Int, using random: inout PRNG) -> Int32 {
@@ -34,7 +34,7 @@ struct StickyPartitioner: Sendable {
         case 0: return Int32(random.below(count))
         case 1: return available[0]
         default:
-            // Not the same again: two batches in a row on one partition would wait for each other.
+            // Avoid the current partition, because a second batch on it would have to wait for the first.
             let chosen = available[random.below(available.count)]
             guard chosen == current else { return chosen }
             let others = available.filter { $0 != current }

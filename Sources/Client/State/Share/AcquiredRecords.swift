@@ -3,10 +3,10 @@ internal import Model
 internal import Records
 internal import WireMessages
 
-/// Reads what a leader has lent out of the batches that it sends: they may have more records than were lent, and
-/// offsets may have been lent at which there is no record that could be read.
+/// A decoder that extracts the acquired records from the batches of a ShareFetch response. The batches may contain
+/// records that were not acquired, and an acquired offset may have no readable record.
 struct AcquiredRecords {
-    /// Neighbouring offsets.
+    /// A range of consecutive acquired offsets.
     struct Lent: Hashable, Sendable {
         let first: Offset
         let last: Offset
@@ -26,22 +26,22 @@ struct AcquiredRecords {
     }
 
     private let partition: TopicPartition
-    /// Ascending, without overlaps.
+    /// The acquired ranges, in ascending order and without overlaps.
     private let lent: [Lent]
     private let checksCRC: Bool
     private var items: [HeldOffsets] = []
-    /// The range in which the next offset lies.
+    /// The index of the range that contains `next`.
     private var index = 0
-    /// The next offset of which nothing is known.
+    /// The next acquired offset that has not been classified yet.
     private var next = Offset.zero
-    /// What of it could not be read, for the application.
+    /// The first decoding error, which is reported to the application.
     private(set) var damage: ClientError?
 
     init(_ partition: TopicPartition, _ lent: [Lent], checksCRC: Bool) {
         self.partition = partition
         self.checksCRC = checksCRC
         var end = Offset.none
-        // A leader that names offsets twice, or backwards, has lent them once.
+        // Ignore invalid ranges and ranges that overlap an earlier one.
         self.lent = lent.sorted { $0.first < $1.first }.filter { range in
             guard range.first > end, range.last >= range.first, range.last < Offset(.max) else {
                 return false
@@ -52,7 +52,8 @@ struct AcquiredRecords {
         next = self.lent.first?.first ?? .zero
     }
 
-    /// All that was lent, ascending: records, gaps, and what is damaged, which is given back.
+    /// Returns all acquired offsets in ascending order: records, gaps, and corrupt ranges marked for release or
+    /// rejection.
     mutating func read(_ bytes: SharedBytes?) -> [HeldOffsets] {
         var sequence = RecordBatchSequence(bytes ?? [])
         do {
@@ -61,7 +62,8 @@ struct AcquiredRecords {
             }
             pass(to: Offset(.max), .gap)
         } catch {
-            // Where the next batch begins is not known: another member may have more luck.
+            // The start of the next batch is unknown. Release the remaining offsets, because another member may be able
+            // to read them.
             note(at: next, "\(error)")
             pass(to: Offset(.max), .given(.release))
         }
@@ -86,7 +88,7 @@ struct AcquiredRecords {
                     to: record.offset, .pending, ShareRecord(read, deliveryCount: count))
             }
         } catch {
-            // It will not be better the next time.
+            // Reject the corrupt batch, because a redelivery would fail too.
             note(at: batch.baseOffset, "\(error)")
             pass(to: batch.nextOffset, .given(.reject))
         }
@@ -96,14 +98,14 @@ struct AcquiredRecords {
         damage = damage ?? .damagedBatch(partition, offset: offset, reason: reason)
     }
 
-    /// Everything that was lent before `offset`, and has not been told of, is `mark`.
+    /// Applies `mark` to all unclassified acquired offsets below `offset`.
     private mutating func pass(to offset: Offset, _ mark: HeldOffsets.Mark) {
         while index < lent.count, next < offset {
             add(to: min(lent[index].last, offset - 1), mark, nil)
         }
     }
 
-    /// The offsets from `next` to `last`, which are in one range.
+    /// Adds an item for the offsets from `next` through `last`, which must lie in one acquired range.
     private mutating func add(to last: Offset, _ mark: HeldOffsets.Mark, _ record: ShareRecord?) {
         items.append(HeldOffsets(first: next, last: last, mark: mark, record: record))
         guard last == lent[index].last else {

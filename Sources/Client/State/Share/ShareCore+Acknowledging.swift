@@ -1,19 +1,19 @@
 internal import Model
 
-/// Somebody waits for everything that was acknowledged before.
+/// A pending commit, which waits for all acknowledgements that were queued before it.
 struct ShareCommit {
     let wish: UInt64
-    /// The last one to wait for.
+    /// The number of the last `OutgoingAcknowledgements` that the commit waits for.
     let number: UInt64
     var outcomes: [AcknowledgementOutcome] = []
 }
 
 extension ShareCore {
-    // MARK: What the application says
+    // MARK: Application operations
 
-    /// The application asks for records.
+    /// Records the start of a poll and queues the acknowledgements for the previous poll's records.
     ///
-    /// - Throws: `unacknowledged` if it has to say what became of those before, and has not.
+    /// - Throws: `unacknowledged` in explicit mode if records from the previous poll are not acknowledged.
     mutating func pollBegan(now: Instant) throws(ClientError) {
         switch configuration.acknowledgementMode {
         case .implicit: acceptAll()
@@ -32,7 +32,7 @@ extension ShareCore {
         lastPoll = now
     }
 
-    /// - Throws: `notHeld` if the record is none that it was handed and has said nothing about.
+    /// - Throws: `notHeld` unless the record was delivered to the application and is still unacknowledged.
     mutating func acknowledge(
         _ partition: TopicPartition, _ offset: Offset, _ type: AcknowledgeType
     ) throws(ClientError) {
@@ -44,8 +44,8 @@ extension ShareCore {
         throw .notHeld(partition, offset: offset)
     }
 
-    /// Sends what was acknowledged; `shareCommitted` with `wish` follows once all of it has been answered, or has
-    /// failed after `limit`.
+    /// Queues the pending acknowledgements. Emits `shareCommitted` with the operation ID `wish` once all of them have
+    /// completed or have timed out after `limit`.
     mutating func commit(wish: UInt64, within limit: Duration, now: Instant) {
         if configuration.acknowledgementMode == .implicit { acceptAll() }
         send(deadline: now + limit)
@@ -56,7 +56,7 @@ extension ShareCore {
         for index in holdings.indices { holdings[index].acceptAll() }
     }
 
-    /// Moves what was acknowledged to where it waits for its leader.
+    /// Moves the acknowledged offsets from `holdings` to `outbox`.
     mutating func send(deadline: Instant) {
         for index in holdings.indices {
             let items = holdings[index].takeMarked()
@@ -70,14 +70,14 @@ extension ShareCore {
         holdings.removeAll { $0.items.isEmpty }
     }
 
-    // MARK: Handing out
+    // MARK: Returning records
 
-    /// The oldest failure, once.
+    /// Removes and returns the oldest error.
     mutating func takeFailure() -> ClientError? {
         failures.isEmpty ? nil : failures.removeFirst()
     }
 
-    /// Takes records that were fetched, up to `max.poll.records`.
+    /// Returns up to `max.poll.records` fetched records and moves them from `ready` to `holdings`.
     mutating func takeRecords() -> [ShareRecord] {
         let limit = max(configuration.maxPollRecords, 1)
         var taken: [ShareRecord] = []
@@ -108,7 +108,7 @@ extension ShareCore {
 
     // MARK: Outcomes
 
-    /// Acknowledgements are done with.
+    /// Reports the final result of a set of acknowledgements.
     mutating func settle(_ item: OutgoingAcknowledgements, _ failure: ClientError?) {
         if failure == nil { handOutAgain(item) }
         guard let outcome = item.outcome(failure) else { return }
@@ -118,7 +118,7 @@ extension ShareCore {
         }
     }
 
-    /// Records whose lock was renewed come with the next poll.
+    /// Queues the records whose locks were renewed, so that the next poll returns them again.
     private mutating func handOutAgain(_ item: OutgoingAcknowledgements) {
         let renewed = item.items.filter { $0.mark == .given(.renew) }.map {
             HeldOffsets(first: $0.first, last: $0.last, mark: .pending, record: $0.record)
@@ -127,7 +127,7 @@ extension ShareCore {
         ready.append(Holding(lender: item.lender, items: renewed))
     }
 
-    /// Fails what has waited for its leader for too long.
+    /// Fails the queued acknowledgements whose deadline has passed.
     mutating func expireAcknowledgements(now: Instant) {
         let overdue = outbox.filter { now >= $0.deadline }
         guard !overdue.isEmpty else { return }
@@ -135,7 +135,7 @@ extension ShareCore {
         for item in overdue { settle(item, .refused(.requestTimedOut, message: nil)) }
     }
 
-    /// Tells those who wait for acknowledgements of which none is left.
+    /// Completes the commits that have no queued or in-flight acknowledgements left.
     mutating func finishCommits() {
         guard !commits.isEmpty else { return }
         var oldest = UInt64.max

@@ -6,7 +6,7 @@ internal import WireMessages
 extension ShareCore {
     // MARK: Failures
 
-    /// A leader's session is over, and with it every lock on what it has lent.
+    /// Resets the session with a leader and drops its undelivered records, because their locks end with the session.
     private mutating func endSession(_ index: Int) {
         let node = leaders[index].node
         leaders[index].session = ShareSession()
@@ -24,7 +24,7 @@ extension ShareCore {
         leaders[index].notBefore = now + pause
     }
 
-    /// A request to a leader that got no answer, or none that can be read.
+    /// Handles a request to a leader that got no response or a malformed one.
     mutating func requestFailed(
         at node: BrokerID, _ error: ClientError, metadata: inout MetadataCache, now: Instant
     ) {
@@ -40,7 +40,7 @@ extension ShareCore {
         }
     }
 
-    /// A leader that refuses a whole request.
+    /// Handles a top-level error in a leader's response.
     private mutating func refused(
         _ index: Int, _ flight: Flight, _ code: ErrorCode, _ message: String?, now: Instant
     ) {
@@ -48,14 +48,14 @@ extension ShareCore {
         lose(index, flight, error)
         postponeLeader(index, now: now)
         switch code {
-        // The coordinator says whether this is a member, not the leader.
+        // Do not report membership errors from a leader. Only the coordinator decides membership.
         case .unknownMemberId, .groupIdNotFound: break
         default:
             if code.advice == .fail, flight.kind != .close { failures.append(error) }
         }
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
     mutating func requestAnswered(
         by node: BrokerID, version: Int16, body: SharedBytes, network: inout Network,
@@ -130,7 +130,7 @@ extension ShareCore {
         code == .none ? nil : .refused(code, message: message)
     }
 
-    /// Tells what became of acknowledgements; those that a leader could not take for a moment go again.
+    /// Completes acknowledgements with their per-partition results, and requeues those with a retriable error.
     private mutating func settle(
         _ given: [OutgoingAcknowledgements], _ results: [TopicIDPartition: ClientError?],
         _ metadata: inout MetadataCache, now: Instant
@@ -143,7 +143,7 @@ extension ShareCore {
             let failure = results[key] ?? silence
             if case .refused(let code, _)? = failure {
                 if code.advice == .refreshAndRetry { metadata.requestUpdate() }
-                // With another leader the lock is gone: there is nothing to try again.
+                // Do not retry after a leader change, because the lock is lost.
                 if code.advice == .retry, phase != .closing, now < item.deadline {
                     outbox.append(item)
                     if let index = leaders.firstIndex(where: { $0.node == item.lender.node }) {
@@ -206,7 +206,7 @@ extension ShareCore {
         if let damage = reader.damage { failures.append(damage) }
         guard !lent.items.isEmpty else { return }
         guard lent.pendingCount == 0 else { return ready.append(lent) }
-        // Nothing that anybody could be handed.
+        // The acquired offsets contain no deliverable record, so acknowledge them without involving the application.
         outgoingCount += 1
         outbox.append(
             OutgoingAcknowledgements(

@@ -4,7 +4,7 @@ internal import Wire
 internal import WireMessages
 
 extension ShareCore {
-    /// Looks at the layout again while an answer is overdue: its broker may hang.
+    /// Refreshes the metadata while a response is overdue, because the broker may be hung.
     mutating func suspect(_ metadata: inout MetadataCache, now: Instant) {
         guard now >= nextLook else { return }
         guard leaders.contains(where: { $0.flight.map { now >= $0.suspicion } ?? false }) else {
@@ -14,12 +14,12 @@ extension ShareCore {
         metadata.requestUpdate()
     }
 
-    /// Asks each leader that owes no answer what there is to ask it.
+    /// Sends the next request, if any, to each leader that has none in flight.
     mutating func advanceLeaders(
         _ network: inout Network, _ metadata: inout MetadataCache, now: Instant
     ) {
         var wanted: [BrokerID: [Int]] = [:]
-        // The lock on records runs from when they are fetched: somebody must wait for them.
+        // Fetch only during a poll, because the acquisition lock starts when the records are fetched.
         if phase == .member, isPolling, ready.isEmpty {
             for index in assigned.indices {
                 guard let leader = target(of: index, &metadata, now: now) else { continue }
@@ -36,7 +36,7 @@ extension ShareCore {
         }
     }
 
-    /// The leader of the partition if it may be asked now.
+    /// Returns the partition's leader, or nil if it is unknown or the partition is backing off.
     private mutating func target(
         of index: Int, _ metadata: inout MetadataCache, now: Instant
     ) -> BrokerID? {
@@ -46,7 +46,7 @@ extension ShareCore {
             return nil
         }
         guard metadata.topics[item.partition.topic]?.id == item.topicID else {
-            // The topic was made anew: either the layout is old, or the assignment, which the coordinator changes.
+            // The topic was recreated. Either the metadata is stale, or the coordinator will update the assignment.
             if now >= nextLook {
                 nextLook = now + patience
                 metadata.requestUpdate()
@@ -80,7 +80,7 @@ extension ShareCore {
         }
     }
 
-    /// What waits for this leader, without what a lost session took along.
+    /// Removes and returns the acknowledgements queued for this leader. Fails those that belong to a lost session.
     private mutating func takeOutbox(for index: Int) -> [OutgoingAcknowledgements] {
         let leader = leaders[index]
         let mine = outbox.filter { $0.lender.node == leader.node }
@@ -97,7 +97,7 @@ extension ShareCore {
         return given
     }
 
-    /// Whether a leader neither leads what we read nor has lent us anything.
+    /// Returns true if the node leads no assigned partition and the consumer holds no records acquired from it.
     private func isUseless(_ node: BrokerID, _ metadata: MetadataCache) -> Bool {
         let leads = assigned.contains { metadata.partition($0.partition)?.leader == node }
         return !leads && !(ready + holdings).contains { $0.lender.node == node }
@@ -167,11 +167,11 @@ extension ShareCore {
             deadline: now + network.configuration.requestTimeout, now: now)
     }
 
-    // MARK: Their contents
+    // MARK: Request contents
 
     private typealias Runs = [OutgoingAcknowledgements.Run]
 
-    /// What is said of each partition, in the order in which requests name them.
+    /// Groups acknowledgements by partition, sorted in the order in which requests list the partitions.
     private static func runs(
         _ given: [OutgoingAcknowledgements]
     ) -> [(partition: TopicIDPartition, runs: Runs)] {

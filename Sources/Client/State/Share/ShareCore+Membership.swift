@@ -4,9 +4,9 @@ internal import Wire
 internal import WireMessages
 
 extension ShareCore {
-    // MARK: What the application wants
+    // MARK: Application operations
 
-    /// Becomes a member that reads these topics, or changes them.
+    /// Joins the group with a subscription to these topics, or replaces the current subscription.
     mutating func subscribe(_ names: [Identifier], metadata: inout MetadataCache, now: Instant) {
         let wanted = Set(names).sorted()
         for topic in topics where !wanted.contains(topic) { metadata.forget(topic) }
@@ -23,7 +23,7 @@ extension ShareCore {
         }
     }
 
-    /// Sends what was acknowledged, gives everything else back and leaves; `left` follows.
+    /// Sends the pending acknowledgements, releases all other records and leaves the group, then emits `left`.
     mutating func leave(metadata: inout MetadataCache, now: Instant) {
         for topic in topics { metadata.forget(topic) }
         topics = []
@@ -40,7 +40,7 @@ extension ShareCore {
         }
     }
 
-    // MARK: Staying
+    // MARK: Heartbeats
 
     var pollDeadline: Instant {
         guard !isPolling else { return .distantFuture }
@@ -50,14 +50,14 @@ extension ShareCore {
         }
     }
 
-    /// The application has not polled for too long: others shall have the records.
+    /// Leaves the group because the application exceeded `max.poll.interval.ms`, so that other members get the records.
     mutating func becomeOverdue(_ network: inout Network, now: Instant) {
         goodbye(&network, now: now)
         restart(at: now)
         phase = .overdue
     }
 
-    /// Joins anew at `instant`.
+    /// Resets the membership state and rejoins at `instant`.
     mutating func restart(at instant: Instant) {
         membership += 1
         underWay = underWay.filter { $0.key.outlivesMembership }
@@ -69,7 +69,7 @@ extension ShareCore {
         phase = .waiting(until: instant)
     }
 
-    /// The group will not have this member.
+    /// Ends the membership with a fatal error, which the next poll throws.
     mutating func fail(_ error: ClientError) {
         restart(at: .zero)
         phase = .failed
@@ -109,7 +109,7 @@ extension ShareCore {
         epoch = answer.memberEpoch
         toldTopics = sentTopics
         heartbeatInterval = .milliseconds(Int64(max(answer.heartbeatIntervalMs, 1)))
-        // What was subscribed meanwhile is told at once.
+        // If the subscription changed while the heartbeat was in flight, send another heartbeat immediately.
         nextHeartbeat = toldTopics == topics ? now + heartbeatInterval : now
         guard let assignment = answer.assignment else { return }
         unresolved = assignment.topicPartitions.map { (TopicID($0.topicID), $0.partitions) }
@@ -127,14 +127,14 @@ extension ShareCore {
         }
     }
 
-    /// What an answer would have told is asked for again, by saying everything.
+    /// Schedules a full heartbeat after a backoff, so that the coordinator resends anything a lost response contained.
     private mutating func heartbeatLost(now: Instant) {
         toldTopics = nil
         joinFailures += 1
         nextHeartbeat = now + retry.pause(after: joinFailures, using: &random)
     }
 
-    /// Names the topics of an assignment; asks for the layout while a name is missing.
+    /// Resolves the assignment's topic IDs to names and applies it. Refreshes the metadata while a name is missing.
     private mutating func resolve(_ metadata: inout MetadataCache, now: Instant) {
         guard let assignment = unresolved else { return }
         var target: [Assigned] = []
@@ -156,9 +156,9 @@ extension ShareCore {
         }
     }
 
-    // MARK: Goodbye
+    // MARK: Leaving the group
 
-    /// Leaves once the leaders have everything back.
+    /// Leaves the group once all acknowledgements have completed and all share sessions are closed.
     mutating func sayGoodbye(_ network: inout Network, now: Instant) {
         guard phase == .closing, outbox.isEmpty else { return }
         guard leaders.allSatisfy({ $0.flight == nil && !$0.session.isOpen }) else { return }
@@ -167,7 +167,7 @@ extension ShareCore {
         if underWay[.leave] == nil { left() }
     }
 
-    /// Tells the coordinator that the member goes, if it is one and can be heard.
+    /// Sends the leave heartbeat if the coordinator is known and this membership has sent a heartbeat before.
     private mutating func goodbye(_ network: inout Network, now: Instant) {
         guard case .known = search.place, sentTopics != nil else { return }
         var request = ShareGroupHeartbeatRequest()
@@ -177,24 +177,24 @@ extension ShareCore {
         ask(OutgoingRequest(request), .leave, &network, now: now)
     }
 
-    /// Nobody waits for the goodbye's answer but who closes.
+    /// Completes a leave. Does nothing outside the `leaving` phase, the only one that waits for the leave response.
     private mutating func left() {
         guard phase == .leaving else { return }
         phase = .out
         epoch = 0
         sentTopics = nil
         events.append(.left)
-        // A subscription that came meanwhile is of a new member.
+        // If the application subscribed during the leave, join again with a new member ID.
         guard !topics.isEmpty else { return }
         memberID = MemberID.make(&random)
         restart(at: .zero)
     }
 }
 
-// MARK: - The coordinator
+// MARK: - Coordinator requests
 
 extension ShareCore {
-    /// Whether the coordinator can be asked `question` now.
+    /// Returns true if the coordinator is known and no such request is in flight.
     private func canAsk(_ question: ShareQuestion) -> Bool {
         guard case .known = search.place else { return false }
         return underWay[question] == nil
@@ -217,7 +217,7 @@ extension ShareCore {
         }
     }
 
-    /// When an answer of the coordinator is overdue.
+    /// The earliest time at which a coordinator response becomes overdue.
     private var overdue: Instant {
         guard underWay[.coordinator] == nil else { return .distantFuture }
         return underWay.values.min().map { $0 + patience } ?? .distantFuture
@@ -239,7 +239,7 @@ extension ShareCore {
         return search.deadline(overdue: overdue, network: network, now: now)
     }
 
-    /// The coordinator is not where it was, or not any more.
+    /// Marks the coordinator as unknown and schedules rediscovery.
     mutating func coordinatorLost(now: Instant) { search.lost(now: now, random: &random) }
 
     private mutating func isAwaited(_ question: ShareQuestion, _ membership: Int) -> Bool {
@@ -247,7 +247,7 @@ extension ShareCore {
         return underWay.removeValue(forKey: question) != nil
     }
 
-    /// An answer to one of the group's questions.
+    /// Dispatches the response to a group request.
     mutating func answered(
         _ question: ShareQuestion, membership: Int, version: Int16, body: SharedBytes,
         network: inout Network, metadata: inout MetadataCache, now: Instant
@@ -263,14 +263,14 @@ extension ShareCore {
             do {
                 try heartbeatAnswered(version: version, body: body, metadata: &metadata, now: now)
             } catch {
-                // An answer that does not follow the protocol will not do so the next time.
+                // Do not retry, because the next response would be malformed too.
                 fail(.malformedAnswer(api: "ShareGroupHeartbeat", error))
             }
         case .leave: left()
         }
     }
 
-    /// A question that got no answer.
+    /// Handles a group request that got no response.
     mutating func failed(
         _ question: ShareQuestion, membership: Int, _ error: ClientError, network: Network,
         now: Instant
@@ -283,7 +283,7 @@ extension ShareCore {
             heartbeatLost(now: now)
         case .leave: left()
         }
-        // A connection that was given up for another coordinator says nothing about that one.
+        // Rediscover only after a real connection failure, not after the client switched to a new coordinator.
         if question != .coordinator, network.hasLostCoordinator {
             search.lost(now: now, random: &random)
         }

@@ -3,109 +3,110 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// A member of a share group (KIP-932): it is told by the coordinator which partitions to read, borrows records of
-/// them from their leaders, and says what became of each.
+/// The state machine of a share consumer (KIP-932). It receives an assignment from the coordinator, acquires records
+/// from the partition leaders and acknowledges them.
 ///
-/// Records are borrowed only while the application waits for some, for the lock on them runs from then on. Each leader
-/// has one request under way, and one session, in which it knows what it has lent. When a session is lost, so are the
-/// locks: acknowledgements that were not answered have failed, and others get the records.
+/// The consumer fetches only during a poll, because the acquisition lock starts at the fetch. Each leader has at most
+/// one in-flight request and one share session, which tracks the acquired records. Losing a session releases its locks:
+/// pending acknowledgements fail and the records are redelivered.
 ///
-/// `ShareCore+Membership` joins, stays and leaves; `ShareCore+Asking` decides what each leader is asked,
-/// `ShareCore+Answers` reads what they say; `ShareCore+Acknowledging` keeps the books.
+/// `ShareCore+Membership` handles joining, heartbeats and leaving. `ShareCore+Asking` builds the requests to leaders,
+/// `ShareCore+Answers` handles their responses, and `ShareCore+Acknowledging` tracks acknowledgements.
 struct ShareCore {
     ///     out ──subscribe──► waiting ──► member ──close──► closing ──sessions are closed──► leaving ──► out
     ///                          ▲            │ not polled in time
     ///                          └──poll── overdue            any ──► failed
     enum Phase: Hashable, Sendable {
-        /// No member, and not to be one.
+        /// The consumer is not a member and is not trying to join.
         case out
-        /// Joins then.
+        /// The member joins at the given time.
         case waiting(until: Instant)
         case member
-        /// The application does not poll; joins again when it does.
+        /// The application exceeded `max.poll.interval.ms`. The member rejoins at the next poll.
         case overdue
-        /// Gives back what it borrowed.
+        /// The member closes its share sessions, which releases the acquired records.
         case closing
-        /// Says goodbye.
+        /// The member waits for the response to its leave heartbeat.
         case leaving
-        /// The group does not take this member; only a new subscription changes that.
+        /// A fatal error ended the membership. Only a new subscription makes the consumer join again.
         case failed
     }
 
-    /// A partition to read.
+    /// An assigned partition and its retry state.
     struct Assigned: Hashable, Sendable {
         let partition: TopicPartition
         let topicID: TopicID
-        /// Nothing is asked for before then, unless the leader has changed since.
+        /// The end of the retry backoff. A leader change ends the backoff early.
         var notBefore = Instant.zero
         var failures = 0
         var triedEpoch = LeaderEpoch.none
     }
 
-    /// A node that leads partitions of ours, or did.
+    /// The state for a broker that leads, or used to lead, an assigned partition.
     struct Leader: Sendable {
         let node: BrokerID
         var session = ShareSession()
-        /// Raised with each session: what was lent in an older one is lost.
+        /// A counter that each new session increments. Records acquired in an earlier session can no longer be
+        /// acknowledged.
         var sessionCount = 0
         var flight: Flight?
         var notBefore = Instant.zero
         var failures = 0
     }
 
-    /// A request under way.
+    /// An in-flight request to a leader.
     struct Flight: Sendable {
         enum Kind: Hashable, Sendable {
             case fetch
             case acknowledge
-            /// Ends the session.
+            /// A ShareAcknowledge request that closes the session.
             case close
         }
         let kind: Kind
         let acknowledgements: [OutgoingAcknowledgements]
-        /// When the answer is taken for overdue.
+        /// The time at which the response becomes overdue and triggers a metadata refresh.
         let suspicion: Instant
     }
 
     let configuration: ShareConfiguration
     let retry: Backoff
     let patience: Duration
-    /// How long acknowledgements are tried that nobody waits for.
+    /// The timeout of acknowledgements that are not sent by an explicit commit.
     let operationTimeout: Duration
     var random: PRNG
 
     var search: CoordinatorSearch
-    /// Questions to the coordinator that are under way, and since when.
+    /// The in-flight coordinator requests and their send times.
     var underWay: [ShareQuestion: Instant] = [:]
     var phase: Phase = .out
-    /// Ascending.
+    /// The subscribed topics, in ascending order.
     var topics: [Identifier] = []
-    /// Raised whenever answers to what was asked before do not count any more.
+    /// A counter that is incremented to invalidate the responses to earlier heartbeats.
     var membership = 0
     var memberID: Identifier = ""
-    /// 0 for a newcomer.
+    /// The member epoch, or 0 while the member is joining.
     var epoch: Int32 = 0
     var joinFailures = 0
     var heartbeatInterval = Duration.seconds(5)
     var nextHeartbeat = Instant.zero
-    /// The subscription the coordinator knows; nil: it is to be told.
+    /// The subscription last confirmed by the coordinator. If nil, the next heartbeat includes the subscription.
     var toldTopics: [Identifier]?
-    /// What the last heartbeat told; nil while the coordinator has never heard of this membership.
+    /// The subscription at the last heartbeat, or nil if this membership has not sent a heartbeat yet.
     var sentTopics: [Identifier]?
-    /// An assignment whose topics' names are not all known yet.
+    /// A received assignment with topic IDs that are not all resolved to names yet.
     var unresolved: [(topic: TopicID, partitions: [Int32])]?
-    /// No new question about the layout before then, neither for those names nor for overdue answers.
+    /// The earliest time at which unresolved topic IDs or an overdue response may trigger another metadata refresh.
     var nextLook = Instant.zero
 
-    /// Ascending.
+    /// The assigned partitions, in ascending order.
     var assigned: [Assigned] = []
-    /// In the order of their first use.
+    /// The leaders, in order of first use.
     var leaders: [Leader] = []
-    /// Fetched, and not handed out yet.
+    /// The fetched records that have not been delivered to the application yet.
     var ready: [Holding] = []
-    /// Handed out, and not acknowledged or not sent yet.
+    /// The delivered records whose acknowledgements are missing or have not been moved to `outbox` yet.
     var holdings: [Holding] = []
-    /// To be sent; what is under way is its flight's.
+    /// The acknowledgements that wait to be sent. In-flight acknowledgements are stored in their `Flight`.
     var outbox: [OutgoingAcknowledgements] = []
     var outgoingCount: UInt64 = 0
     var commits: [ShareCommit] = []
@@ -126,20 +127,20 @@ struct ShareCore {
 
     var hasNews: Bool { !ready.isEmpty || !failures.isEmpty }
 
-    /// Keeps a failure for whoever polls next, once.
+    /// Stores an error for the next poll, unless the same error is already pending.
     mutating func tell(_ error: ClientError) {
         if !failures.contains(error) { failures.append(error) }
     }
 }
 
-/// What the coordinator of a share group is asked.
+/// The kind of a group request that a share group member sends.
 enum ShareQuestion: Hashable, Sendable {
-    /// Any broker, for the coordinator.
+    /// FindCoordinator, which goes to any broker.
     case coordinator
     case heartbeat
     case leave
 
-    /// Whether the answer still counts when the member has lost its place.
+    /// True if the response is still handled after the membership has been reset.
     var outlivesMembership: Bool {
         switch self {
         case .coordinator, .leave: true
@@ -148,12 +149,12 @@ enum ShareQuestion: Hashable, Sendable {
     }
 }
 
-// MARK: - Turns
+// MARK: - Advancing the state machine
 
 extension ShareCore {
     mutating func advance(network: inout Network, metadata: inout MetadataCache, now: Instant) {
         if now >= pollDeadline { becomeOverdue(&network, now: now) }
-        // Who may not read a topic may be allowed to at any time.
+        // Keep refreshing, because access to an unauthorized topic may be granted at any time.
         if metadata.refusedTopic != nil { metadata.requestMissing() }
         findCoordinator(&network, now: now)
         advanceMembership(&network, &metadata, now: now)
@@ -164,7 +165,7 @@ extension ShareCore {
         finishCommits()
     }
 
-    /// When `advance` is due without an event.
+    /// Returns the time at which `advance` must run if no event arrives first.
     func nextDeadline(_ network: Network, now: Instant) -> Instant {
         var next = min(pollDeadline, coordinatorDeadline(network, now: now))
         func consider(_ instant: Instant) {
@@ -187,7 +188,7 @@ extension ShareCore {
         return next
     }
 
-    /// Whoever waits is told that nothing will come.
+    /// Stops immediately. Completes pending commits with the results so far, and completes a pending leave.
     mutating func close() {
         for commit in commits { events.append(.shareCommitted(commit.wish, commit.outcomes)) }
         commits = []

@@ -1,15 +1,15 @@
 internal import Model
 
-/// Offsets that a leader has lent, in one partition.
+/// A range of acquired offsets in one partition, with its acknowledgement state.
 struct HeldOffsets: Hashable, Sendable {
     enum Mark: Hashable, Sendable {
-        /// The application works on it, or has yet to get it.
+        /// The record is not acknowledged yet. It may or may not have been delivered to the application.
         case pending
-        /// The log has no record there that anybody could read.
+        /// The log has no readable record at these offsets.
         case gap
         case given(AcknowledgeType)
 
-        /// As the wire has it; nil while there is nothing to say.
+        /// The acknowledgement type in the wire protocol, or nil while the record is pending.
         var wireType: Int8? {
             switch self {
             case .pending: nil
@@ -22,30 +22,30 @@ struct HeldOffsets: Hashable, Sendable {
     let first: Offset
     let last: Offset
     var mark: Mark
-    /// Nil for a gap; otherwise `first` and `last` are its offset.
+    /// The record, or nil for a gap or a corrupt range. If set, `first` and `last` both equal its offset.
     let record: ShareRecord?
 }
 
-/// Who has lent offsets: they are lost with its session.
+/// The leader, share session and partition from which offsets were acquired. The locks end with that session.
 struct Lender: Hashable, Sendable {
     let node: BrokerID
-    /// The count of sessions with that node.
+    /// The value of `Leader.sessionCount` when the offsets were acquired.
     let session: Int
     let partition: TopicPartition
     let topicID: TopicID
 }
 
-/// What one lender has lent, ascending.
+/// The offsets acquired from one `Lender`, in ascending order.
 struct Holding: Hashable, Sendable {
     let lender: Lender
     var items: [HeldOffsets]
 
     var recordCount: Int { items.count { $0.record != nil } }
 
-    /// Records about which nothing has been said.
+    /// The number of unacknowledged records.
     var pendingCount: Int { items.count { $0.mark == .pending } }
 
-    /// The place of a record about which nothing has been said.
+    /// Returns the index of the unacknowledged record at `offset`, or nil if there is none.
     func index(ofPending offset: Offset) -> Int? {
         let index = items.firstIndexAfter { $0.last >= offset }
         guard index < items.count, items[index].first == offset, items[index].mark == .pending
@@ -53,7 +53,7 @@ struct Holding: Hashable, Sendable {
         return index
     }
 
-    /// Takes more that was lent.
+    /// Adds acquired offsets and keeps the items sorted.
     mutating func add(_ more: some Sequence<HeldOffsets>) {
         let end = items.count
         items += more
@@ -61,7 +61,7 @@ struct Holding: Hashable, Sendable {
         items.sort { $0.first < $1.first }
     }
 
-    /// Takes what was acknowledged out.
+    /// Removes and returns the items that are no longer pending.
     mutating func takeMarked() -> [HeldOffsets] {
         let marked = items.filter { $0.mark != .pending }
         if !marked.isEmpty { items.removeAll { $0.mark != .pending } }
@@ -75,16 +75,16 @@ struct Holding: Hashable, Sendable {
     }
 }
 
-/// Acknowledgements on their way to a lender.
+/// Queued or in-flight acknowledgements for one `Lender`.
 struct OutgoingAcknowledgements: Hashable, Sendable {
-    /// Neighbours of one type, as a request names them.
+    /// Consecutive offsets with the same type, which form one acknowledgement batch in a request.
     struct Run: Hashable, Sendable {
         let first: Offset
         var last: Offset
         let type: Int8
     }
 
-    /// Later ones are higher.
+    /// A sequence number that increases in the order in which acknowledgements are queued.
     let number: UInt64
     let lender: Lender
     let items: [HeldOffsets]
@@ -92,13 +92,14 @@ struct OutgoingAcknowledgements: Hashable, Sendable {
 
     var hasRenewals: Bool { items.contains { $0.mark == .given(.renew) } }
 
-    /// What is said of all these, ascending and without overlaps.
+    /// Merges the items into acknowledgement batches, in ascending order and without overlaps.
     static func runs(_ items: some Sequence<HeldOffsets>) -> [Run] {
         var runs: [Run] = []
         for item in items.sorted(by: { $0.first < $1.first }) {
             guard let type = item.mark.wireType else { continue }
             if let last = runs.last {
-                // Lent twice, once by a lock that has ended: the leader has one state for it.
+                // An offset can be acquired again after its lock expired. The leader keeps one state for it, so send it
+                // once.
                 guard item.first > last.last else { continue }
                 if last.type == type, last.last.next == item.first {
                     runs[runs.count - 1].last = item.last
@@ -110,7 +111,7 @@ struct OutgoingAcknowledgements: Hashable, Sendable {
         return runs
     }
 
-    /// What became of records that the application was handed: the rest is not its business.
+    /// Returns the result for the delivered records, or nil if there are none. Gaps and corrupt ranges are omitted.
     func outcome(_ failure: ClientError?) -> AcknowledgementOutcome? {
         let ranges = Self.runs(items.lazy.filter { $0.record != nil }).compactMap { run in
             AcknowledgeType(rawValue: run.type).map {

@@ -1,34 +1,34 @@
 internal import Model
 
-/// What one leader remembers of a share consumer: which partitions it fetches, so that a request names only what has
-/// changed, and which records it holds (KIP-932).
+/// The client side of a share session with one leader (KIP-932). The leader tracks the session's partitions, so that
+/// requests list only changes, and the records acquired in the session.
 ///
-///     new, epoch 0 ──fetch answered──► open, epoch 1 ──any request answered──► epoch 2 … wraps to 1
+///     new, epoch 0 ──fetch response──► open, epoch 1 ──each further response──► epoch 2 … wraps to 1
 ///      ▲                                   │
-///      └──── failed, refused, closed ──────┘   (the leader gives back all that was held)
+///      └──── failed, rejected, closed ─────┘   (the leader releases all acquired records)
 struct ShareSession: Hashable, Sendable {
-    /// What a request says.
+    /// The session fields of one ShareFetch request.
     struct Request: Hashable, Sendable {
         let epoch: Int32
-        /// Partitions that join, ascending.
+        /// The partitions to add to the session, in ascending order.
         let added: [TopicIDPartition]
-        /// Partitions that are not wanted any more, ascending.
+        /// The partitions to remove from the session, in ascending order.
         let forgotten: [TopicIDPartition]
     }
 
-    /// Ends a session.
+    /// The epoch value that closes a session.
     static let lastEpoch: Int32 = -1
 
-    /// 0: the next request is a fetch that begins a session.
+    /// The session epoch. 0 means that the next request is a fetch that opens a session.
     private(set) var epoch: Int32 = 0
-    /// Ascending.
+    /// The partitions in the session, in ascending order.
     private var known: [TopicIDPartition] = []
 
     init() {}
 
     var isOpen: Bool { epoch != 0 }
 
-    /// The fetch of these partitions.
+    /// Builds the next fetch for these partitions and updates the session's partition set.
     mutating func next(_ wanted: [TopicIDPartition]) -> Request {
         let wanted = wanted.sorted()
         defer { known = wanted }
@@ -40,11 +40,11 @@ struct ShareSession: Hashable, Sendable {
             forgotten: known.filter { !after.contains($0) })
     }
 
-    /// A request was served.
+    /// Advances the epoch after a successful response.
     mutating func answered() { epoch = epoch == .max ? 1 : epoch + 1 }
 }
 
-/// A partition as share sessions name it.
+/// A partition identified by its topic ID, as in share sessions.
 struct TopicIDPartition: Hashable, Comparable, Sendable {
     let topic: TopicID
     let partition: Int32

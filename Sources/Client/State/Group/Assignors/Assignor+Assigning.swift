@@ -1,12 +1,12 @@
 internal import Model
 
 extension Assignor {
-    /// Shares the partitions of `counts` (topic to number of partitions) out among members. Every member is
-    /// in the answer; each partition of a subscribed topic has at most one owner, and exactly one unless it
-    /// must first be given up by another (cooperative).
+    /// Assigns the partitions in `counts` (partition count by topic) to the members. The result has an entry for every
+    /// member. Each partition of a subscribed topic gets exactly one owner, or none if a cooperative rebalance requires
+    /// its previous owner to revoke it first.
     ///
-    /// - Parameter racks: where the replicas of each partition of a topic are, as far as that is told. Range and the
-    ///   sticky ones prefer what is near (KIP-881).
+    /// - Parameter racks: The known replica racks of each partition, by topic. The range and sticky assignors prefer
+    ///   members in the same rack as a replica (KIP-881).
     func assign(
         _ members: [GroupMember], counts: [Identifier: Int32],
         racks: [Identifier: [Set<Identifier>]] = [:]
@@ -25,7 +25,7 @@ extension Assignor {
         return result
     }
 
-    /// Every partition of subscribed topics, ascending.
+    /// Returns all partitions of the subscribed topics in ascending order.
     static func partitions(
         _ members: [GroupMember], _ counts: [Identifier: Int32]
     ) -> [TopicPartition] {
@@ -35,15 +35,16 @@ extension Assignor {
         }
     }
 
-    /// Who reads topics, and how many partitions these have.
+    /// A key that groups topics with the same subscribers and the same partition count.
     private struct Audience: Hashable {
-        /// Places in the list of members.
+        /// The subscribers, as indices into the member list.
         let readers: [Int]
         let count: Int32
     }
 
-    /// Of each topic every member gets neighbouring partitions, the first ones one more. Topics of one size that the
-    /// same members read are split alike, near or not: what belongs together meets at one member.
+    /// Assigns each member a contiguous range of each topic's partitions; the first members get one extra. Topics with
+    /// the same partition count and subscribers are split identically, regardless of racks, so that co-partitioned data
+    /// goes to the same member.
     private static func ranges(
         _ members: [GroupMember], _ counts: [Identifier: Int32],
         _ racks: [Identifier: [Set<Identifier>]]
@@ -70,7 +71,7 @@ extension Assignor {
         return result
     }
 
-    /// One partition after the other goes to the next member in the circle that reads its topic.
+    /// Assigns each partition to the next member in round-robin order that subscribes to its topic.
     private static func circle(
         _ members: [GroupMember], _ counts: [Identifier: Int32]
     ) -> [Identifier: [TopicPartition]] {
@@ -86,8 +87,8 @@ extension Assignor {
         return result
     }
 
-    /// A partition that another member still reads is given to nobody in this round: its owner learns that
-    /// it has to give it up, and the next round gives it away (KIP-429).
+    /// Leaves a partition unassigned in this rebalance if another member still owns it. That member revokes the
+    /// partition, and the next rebalance assigns it (KIP-429).
     private static func holdBack(
         _ result: inout [Identifier: [TopicPartition]], _ members: [GroupMember]
     ) {
@@ -101,7 +102,7 @@ extension Assignor {
 }
 
 extension GroupMember {
-    /// Whether a partition has a replica where the member runs.
+    /// Returns true if the partition has a replica in the member's rack.
     func isNear(_ partition: TopicPartition, _ racks: [Identifier: [Set<Identifier>]]) -> Bool {
         guard let rack, let places = racks[partition.topic],
             places.indices.contains(Int(partition.partition))

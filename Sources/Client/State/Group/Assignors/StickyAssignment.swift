@@ -1,14 +1,14 @@
 internal import Model
 
-/// An even assignment that moves as little as possible.
+/// A balanced assignment that moves as few partitions as possible.
 ///
-/// Members keep what they owned, as far as they still read the topic. Partitions without an owner go to
-/// members near them, as far as an even share allows, and the others to the member with the least. Then,
-/// as long as one member has at least two more than another that could take one of them, one moves. Each
-/// move makes the sum of the squares of the loads smaller, so moving ends.
+/// Members keep their partitions of topics they still subscribe to. An unowned partition goes to a member in a
+/// replica's rack if that keeps the assignment balanced, and to the least loaded member otherwise. Then, while one
+/// member has at least two more partitions than another member that could take one of them, one partition moves. Each
+/// move reduces the sum of the squared loads, so the algorithm terminates.
 struct StickyAssignment {
     private let members: [GroupMember]
-    /// By the member's place.
+    /// Each member's partitions, indexed like `members`.
     private var owned: [[TopicPartition]]
     private let readers: [Identifier: [Int]]
 
@@ -39,13 +39,13 @@ struct StickyAssignment {
         balance()
     }
 
-    /// By member.
+    /// The assigned partitions by member ID.
     var result: [Identifier: [TopicPartition]] {
         Dictionary(uniqueKeysWithValues: members.enumerated().map { ($1.id, owned[$0]) })
     }
 
-    /// Who owns what: of several who say so the one of the newest generation; nobody if there are two of
-    /// those, for then neither can be believed.
+    /// Returns the current owner of each partition. Among conflicting claims, the highest generation wins. If two
+    /// members claim a partition in that generation, it has no owner.
     static func owners(of members: [GroupMember]) -> [TopicPartition: Identifier] {
         var claims: [TopicPartition: (generation: Int32, member: Identifier?)] = [:]
         for member in members {
@@ -62,7 +62,8 @@ struct StickyAssignment {
         return claims.compactMapValues(\.member)
     }
 
-    /// Gives partitions to those who have least; those that few can read first.
+    /// Assigns unowned partitions to the least loaded members, starting with the partitions that have the fewest
+    /// subscribers.
     private mutating func spread(
         _ partitions: [TopicPartition], _ racks: [Identifier: [Set<Identifier>]]
     ) {
@@ -96,10 +97,10 @@ struct StickyAssignment {
             owned[to].append(moved)
         }
     }
-    /// What `improvement` found.
+    /// The partition that the last call to `improvement` chose to move.
     private var moved = TopicPartition("", 0)
 
-    /// The move that helps most: from the fullest member that has something for an emptier one.
+    /// Returns the best move: from the most loaded member that can give a partition to a less loaded one.
     private mutating func improvement() -> (partition: Int, from: Int, to: Int)? {
         let fullest = members.indices.sorted { owned[$0].count > owned[$1].count }
         for from in fullest {
