@@ -22,7 +22,7 @@ public import Model
 /// - *The broker is fenced or has lost its registration.* Another broker may already be the leader.
 ///
 /// Only a heartbeat response grants more time; the other events can only reduce that grant. See
-/// `docs/decisions/0010-a-lease-ends-before-anybody-may-fence.md`, which also lists the cases that are not covered.
+/// `docs/decisions/0010-expire-the-lease-before-fencing.md`, which also lists the cases that are not covered.
 public struct LeadershipLease: Hashable, Sendable {
     /// The timeouts that determine the lease. The grace periods must match the controller's (`ControllerSettings`).
     public struct Terms: Hashable, Sendable {
