@@ -54,6 +54,9 @@ public struct ByteReader {
     /// The length in bytes of the longest protocol string that has been read.
     public var longestString = 0
 
+    /// The budget that protocol strings are charged to. Nil for trusted input, such as a stored record.
+    public var normalizationBudget: NormalizationBudget?
+
     /// The default `elementBudget`, which is more than any legitimate request needs.
     public static let elementBudgetDefault = 2_000_000
 

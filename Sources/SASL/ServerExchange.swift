@@ -37,6 +37,10 @@ public struct ServerExchange: Sendable {
     public mutating func received(
         _ token: SharedBytes, _ knowledge: LoginKnowledge
     ) throws(LoginRefusal) -> Step {
+        var budget = NormalizationBudget()
+        guard budget.charge(token.utf8 ?? "") else {
+            throw LoginRefusal(cause: "the client's message has too many combining marks")
+        }
         switch half {
         case .plain(let passwords):
             return .proved(try PlainServer.identity(in: token, passwords), answer: .empty)

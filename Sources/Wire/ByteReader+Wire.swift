@@ -48,6 +48,9 @@ extension ByteReader {
         if length > Self.stringBytesMax / 3, text.utf8.count > Self.stringBytesMax {
             throw .invalidLength(text.utf8.count)
         }
+        if normalizationBudget?.charge(text) == false {
+            throw .invalidValue("a string (too many combining marks or non-ASCII characters)")
+        }
         return text
     }
 

@@ -1,3 +1,5 @@
+internal import Bytes
+
 /// A parsed JSON value. The parser covers the input files of Kafka's tools and signed tokens.
 public indirect enum JSONValue: Hashable, Sendable {
     case null
@@ -49,6 +51,8 @@ public indirect enum JSONValue: Hashable, Sendable {
     private struct Parser {
         let text: [Unicode.Scalar]
         var index = 0
+        /// Member names are hashed, and a token is parsed before its signature is verified.
+        var budget = NormalizationBudget()
 
         init(text: [Unicode.Scalar]) { self.text = text }
 
@@ -133,7 +137,10 @@ public indirect enum JSONValue: Hashable, Sendable {
                 let scalar = text[index]
                 index += 1
                 switch scalar {
-                case "\"": return String(result)
+                case "\"":
+                    let whole = String(result)
+                    guard budget.charge(whole) else { throw error("too many combining marks") }
+                    return whole
                 case "\\": result.append(try escape())
                 default: result.append(scalar)
                 }

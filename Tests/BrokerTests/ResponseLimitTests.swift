@@ -187,6 +187,12 @@ struct RequestEntriesTests {
         }
     }
 
+    @Test func `a request with a long run of combining marks is rejected`() {
+        var request = ListTransactionsRequest()
+        request.stateFilters = [String(repeating: "\u{301}", count: 8_000)]
+        #expect(throws: DecodeError.self) { try entries(in: request) }
+    }
+
     @Test func `a long name lowers the number of entries that a request may have`() throws {
         let limit = RequestEntries.flattenedBytesMax / 32_000
         #expect(try entries(in: election(nameLength: 32_000, entries: limit)) == limit)

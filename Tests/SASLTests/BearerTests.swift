@@ -53,6 +53,17 @@ struct BearerTests {
         }
     }
 
+    @Test func `rejects a long run of combining marks before it compares them`() {
+        let marks = String(repeating: "\u{301}", count: 2_000)
+        let inMessage = LoginRefusal(cause: "the client's message has too many combining marks")
+        #expect(throws: inMessage) { try answer(marks, rules) }
+        let escaped = String(repeating: "\\u0301", count: 2_000)
+        let header = SharedBytes(utf8: "{\"alg\":\"none\",\"\(escaped)\":1}").base64URL
+        let inToken = LoginRefusal(
+            told: #"{"status":"invalid_token"}"#, cause: "the token is no JSON web token")
+        #expect(throws: inToken) { try answer("\(header).e30.", rules) }
+    }
+
     @Test func `a token is rejected outside its validity period plus the clock skew`() throws {
         #expect(throws: Never.self) { try answer(Fixture.ecToken, at: 2029, rules) }
         #expect(throws: LoginRefusal.self) { try answer(Fixture.ecToken, at: 2030, rules) }

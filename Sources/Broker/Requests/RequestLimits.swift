@@ -70,12 +70,14 @@ enum RequestEntries {
 
     /// Decodes a request body and returns it with its number of entries.
     ///
-    /// - Throws: `tooManyElements` if the request exceeds a limit, or another error if it is malformed.
+    /// - Throws: `tooManyElements` if the request exceeds a limit on entries, or another error if it is malformed
+    ///   or its strings exceed a `NormalizationBudget`.
     static func decode<Request: RequestMessage>(
         _ body: SharedBytes, version: Int16
     ) throws(DecodeError) -> (request: Request, entries: Int) {
         let limit = limit(of: Request.apiKey)
         var reader = ByteReader(body, elementBudget: limit)
+        reader.normalizationBudget = NormalizationBudget()
         let request = try Request(from: &reader, version: version)
         let entries = limit - reader.elementBudget
         guard
