@@ -11,8 +11,15 @@ extension RequestHeader {
         var ahead = reader
         let key = ApiKey(rawValue: try ahead.int16())
         let version = try ahead.int16()
+        let bodyBudget = reader.elementBudget
+        reader.elementBudget = Self.taggedFieldsMax
         try self.init(from: &reader, version: key.requestHeaderVersion(version))
+        reader.elementBudget = bodyBudget
     }
+
+    /// The most tagged fields that a request header may have. Kafka defines none. A header stays in memory until
+    /// its request completes, and only its encoded size is charged to the request budget.
+    public static var taggedFieldsMax: Int { 64 }
 }
 
 /// Encodes a request frame: int32 length, header and body.

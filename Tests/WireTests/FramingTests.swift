@@ -26,6 +26,27 @@ struct FramingTests {
             ])
     }
 
+    @Test func `of a request has a limited number of tagged fields in its header`() throws {
+        func header(tags: Int) throws -> RequestHeader {
+            var writer = ByteWriter()
+            writer.int16(ApiKey.fetch.rawValue)
+            writer.int16(12)
+            writer.int32(1)
+            writer.int16(-1)
+            writer.unsignedVarint(UInt32(tags))
+            for tag in 0..<tags {
+                writer.unsignedVarint(UInt32(tag))
+                writer.unsignedVarint(0)
+            }
+            var reader = ByteReader(writer.finish())
+            return try RequestHeader(request: &reader)
+        }
+        #expect(try header(tags: RequestHeader.taggedFieldsMax).correlationID == 1)
+        #expect(throws: DecodeError.tooManyElements) {
+            try header(tags: RequestHeader.taggedFieldsMax + 1)
+        }
+    }
+
     @Test func `a request frame round-trips at every version`() throws {
         for version in FetchRequest.validVersions {
             let frame = try encodeRequest(
