@@ -173,4 +173,14 @@ struct BusyConnectionTests {
         #expect(second.isReading)
         #expect(!second.isClosed)
     }
+
+    @Test func `bypasses the budget with a node's software name only for small frames`() {
+        let (line, connection) = connect()
+        connection.identity.software = ClientSoftware(name: PeerVersions.softwareName, version: "1")
+        connection.began(frameOf: Arrival.unprovenMax, on: line)
+        #expect(node.arrivalBudget.used == 0)
+        connection.received([], on: line)
+        connection.began(frameOf: Arrival.unprovenMax + 1, on: line)
+        #expect(node.arrivalBudget.used == Arrival.unprovenMax + 1)
+    }
 }

@@ -8,6 +8,9 @@ struct Arrival {
     /// own request timeout has expired by then.
     static let patience = Duration.seconds(30)
 
+    /// The largest frame that bypasses the budget on a connection that may be a node's but has not proven it.
+    static let unprovenMax = 1 << 20
+
     let byteCount: Int
     let began: Instant
     /// True if the frame is charged to the budget. False while the connection is queued for memory.
@@ -18,11 +21,17 @@ struct Arrival {
 /// always finish, unless it exceeds `Arrival.patience` while other connections wait for memory.
 extension ClientConnection {
     func began(frameOf byteCount: Int, on connection: any Connection) {
-        guard !isClosed, !mayBeNodes, let budget = server.arrivals else { return }
+        guard !isClosed, !isExempt(frameOf: byteCount), let budget = server.arrivals else { return }
         arrival = Arrival(byteCount: byteCount, began: connection.loop.now)
         if !budget.isFull || !standInLine(for: budget) { countArrival(in: budget) }
         watchArrivals()
         regulate()
+    }
+
+    /// Whether a frame bypasses the budget. Any client can send a node's software name, which therefore exempts only
+    /// small frames.
+    private func isExempt(frameOf byteCount: Int) -> Bool {
+        isNodes == true || (byteCount <= Arrival.unprovenMax && mayBeNodes)
     }
 
     private func standInLine(for budget: RequestBudget) -> Bool {
