@@ -183,4 +183,18 @@ struct BusyConnectionTests {
         connection.began(frameOf: Arrival.unprovenMax + 1, on: line)
         #expect(node.arrivalBudget.used == Arrival.unprovenMax + 1)
     }
+
+    @Test func `charges only large frames to the budget of a controller listener`() {
+        let controller = RequestServer(
+            listener: ListenerContext(name: "CONTROLLER", kind: .controller), shard: server.shard,
+            table: .served)
+        let line = Line(loop)
+        let connection = ClientConnection(server: controller, connection: line)
+        connection.began(frameOf: Arrival.unprovenMax, on: line)
+        #expect(node.controllerArrivalBudget.used == 0)
+        connection.received([], on: line)
+        connection.began(frameOf: Arrival.unprovenMax + 1, on: line)
+        #expect(node.controllerArrivalBudget.used == Arrival.unprovenMax + 1)
+        #expect(node.arrivalBudget.used == 0)
+    }
 }

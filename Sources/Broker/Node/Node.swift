@@ -33,6 +33,8 @@ public final class Node: Sendable {
     let requestBudget: RequestBudget
     /// A budget of the same size for requests that are still being received.
     let arrivalBudget: RequestBudget
+    /// The budget for large incomplete frames on controller listeners.
+    let controllerArrivalBudget: RequestBudget
     /// The memory of unread responses on broker listeners.
     let responseBudget: ResponseBudget
     /// A separate budget for controller listeners, which the clients of a broker cannot exhaust.
@@ -94,6 +96,7 @@ public final class Node: Sendable {
             limit: bytesMax > 0
                 ? bytesMax : max(RequestBudget.standard, configuration.requestMaxBytes))
         arrivalBudget = RequestBudget(limit: requestBudget.limit)
+        controllerArrivalBudget = RequestBudget(limit: requestBudget.limit / 2)
         let responseMax = max(ResponseBudget.standardResponseMax, configuration.requestMaxBytes)
         responseBudget = ResponseBudget(responseMax: responseMax)
         controllerResponseBudget = ResponseBudget(

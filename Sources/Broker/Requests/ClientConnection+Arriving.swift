@@ -29,9 +29,10 @@ extension ClientConnection {
     }
 
     /// Whether a frame bypasses the budget. Any client can send a node's software name, which therefore exempts only
-    /// small frames.
+    /// small frames. Small frames on a controller listener never wait, so that the quorum does not depend on the budget.
     private func isExempt(frameOf byteCount: Int) -> Bool {
-        isNodes == true || (byteCount <= Arrival.unprovenMax && mayBeNodes)
+        guard byteCount <= Arrival.unprovenMax else { return isNodes == true }
+        return mayBeNodes || server.listener.kind == .controller
     }
 
     private func standInLine(for budget: RequestBudget) -> Bool {

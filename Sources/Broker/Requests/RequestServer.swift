@@ -37,7 +37,9 @@ final class RequestServer {
         metrics = shard.metrics.network
         connections = metrics.listener(listener.name)
         budget = listener.kind == .broker ? shard.node.requestBudget : nil
-        arrivals = listener.kind == .broker ? shard.node.arrivalBudget : nil
+        arrivals =
+            listener.kind == .broker
+            ? shard.node.arrivalBudget : shard.node.controllerArrivalBudget
         responses =
             listener.kind == .broker
             ? shard.node.responseBudget : shard.node.controllerResponseBudget
