@@ -87,15 +87,17 @@ extension ClassicGroup {
         assertInvariants()
     }
 
-    /// Returns the topics that the members subscribe to. Returns nil if the group is empty, its protocol type is not
-    /// `consumer`, or a subscription cannot be decoded.
+    /// The topics that the members of a consumer group subscribe to; nil if any of them does not say it in a
+    /// form that we read, or if all subscriptions together exceed `subscriptionEntriesMax`.
     func topicsOfMembers() -> Set<Identifier>? {
         guard protocolType == Self.consumerType, let name = protocolName, !members.isEmpty else {
             return nil
         }
         var topics: Set<Identifier> = []
+        var budget = Self.subscriptionEntriesMax
         for member in members.values {
-            guard let subscription = Self.subscription(in: member.metadata(for: name)) else {
+            let metadata = member.metadata(for: name)
+            guard let subscription = Self.subscription(in: metadata, budget: &budget) else {
                 return nil
             }
             topics.formUnion(subscription.topics)
@@ -106,9 +108,22 @@ extension ClassicGroup {
     /// The protocol type of consumers.
     static let consumerType: Identifier = "consumer"
 
+    /// The most array elements that one step of a group decodes from member metadata. The limits on a request do not
+    /// cover them, because the request carries the metadata as opaque bytes.
+    static let subscriptionEntriesMax = 1_000_000
+
     /// Decodes a consumer's subscription from its protocol metadata. Returns nil if it is malformed.
     static func subscription(in metadata: SharedBytes) -> ConsumerProtocolSubscription? {
-        var reader = ByteReader(metadata)
+        var budget = subscriptionEntriesMax
+        return subscription(in: metadata, budget: &budget)
+    }
+
+    /// Decodes a subscription and subtracts its array elements from `budget`. Returns nil if they exceed it.
+    static func subscription(
+        in metadata: SharedBytes, budget: inout Int
+    ) -> ConsumerProtocolSubscription? {
+        var reader = ByteReader(metadata, elementBudget: budget)
+        defer { budget = reader.elementBudget }
         do {
             let version = try reader.int16()
             guard version >= 0 else { return nil }
