@@ -9,6 +9,7 @@ extension NodeConfiguration {
     ) throws(SettingProblem) -> TLSSettings {
         let source = settings ?? self.settings
         var tls = try TLSSettings { source.text($0, of: listener) }
+        if ignoresClientAuth(on: listener, source) { tls.clientCertificate = .none }
         let isServed = (brokerListeners + controllerListeners).contains { $0.listener == listener }
         if isServed, tls.keys == nil {
             throw SettingProblem(
@@ -20,5 +21,14 @@ extension NodeConfiguration {
             listener == interBrokerListener || controllerListenerNames.contains(listener)
         tls.believesItself = isAmongNodes && tls.keys != nil
         return tls
+    }
+
+    /// Whether `ssl.client.auth` is enabled without a listener prefix and does not apply to `listener`.
+    ///
+    /// A SASL_SSL listener requests client certificates only if its own prefixed setting enables them (KIP-684).
+    public func ignoresClientAuth(on listener: String, _ settings: BrokerSettings) -> Bool {
+        guard securityProtocols[listener] == .saslSSL else { return false }
+        let key = "listener.name.\(listener.lowercased()).ssl.client.auth"
+        return settings.given(key) == nil && settings.text("ssl.client.auth") != "none"
     }
 }

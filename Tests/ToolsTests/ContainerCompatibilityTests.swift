@@ -160,6 +160,27 @@ struct ContainerCompatibilityTests {
         #expect(node.settings.text("ssl.keystore.password") == "secret")
     }
 
+    @Test func `a SASL_SSL listener uses only its own client authentication setting`() throws {
+        let certs = "/opt/bitnami/kafka/config/certs"
+        let files = ["\(certs)/kafka.keystore.jks": "", "\(certs)/kafka.truststore.jks": ""]
+        var variables = [
+            "KAFKA_CERTIFICATE_PASSWORD": "secret", "KAFKA_CFG_SSL_CLIENT_AUTH": "required",
+        ]
+        let unprefixed = try ContainerConfiguration.validated(
+            bitnami(client: "SASL_SSL", nodes: "SSL", variables), files: files
+        ).node
+        #expect(try unprefixed.tlsSettings(of: "INTERNAL").clientCertificate == .required)
+        #expect(try unprefixed.tlsSettings(of: "CLIENT_SIDE").clientCertificate == .none)
+        #expect(unprefixed.ignoresClientAuth(on: "CLIENT_SIDE", unprefixed.settings))
+
+        variables["KAFKA_TLS_CLIENT_SIDE_CLIENT_AUTH"] = "requested"
+        let prefixed = try ContainerConfiguration.validated(
+            bitnami(client: "SASL_SSL", nodes: "SSL", variables), files: files
+        ).node
+        #expect(try prefixed.tlsSettings(of: "CLIENT_SIDE").clientCertificate == .requested)
+        #expect(!prefixed.ignoresClientAuth(on: "CLIENT_SIDE", prefixed.settings))
+    }
+
     @Test func `variables do not override a file in Bitnami's configuration directory`() throws {
         let file = try ContainerConfiguration.validated(bitnami(client: "SASL_PLAINTEXT"))
         let configuration = try ContainerConfiguration.validated(

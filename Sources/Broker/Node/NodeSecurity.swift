@@ -26,6 +26,13 @@ final class NodeSecurity: Sendable {
                 let context = try transport.makeTLSContext(settings)
                 contexts[listener] = context
                 Self.logIgnored(configuration.settings, context, listener, log)
+                if configuration.ignoresClientAuth(on: listener, configuration.settings) {
+                    let warning: String =
+                        "ssl.client.auth applies only to SSL listeners. To request client "
+                        + "certificates on this SASL_SSL listener, set "
+                        + "listener.name.\(listener.lowercased()).ssl.client.auth."
+                    log.warn("configuration", ["listener": listener, "warning": warning])
+                }
                 mappings[listener] = try PrincipalMapping(
                     configuration.settings.text("ssl.principal.mapping.rules", of: listener) ?? "")
             } catch {
