@@ -60,6 +60,7 @@ enum ContainerStart: Tool {
         let node = try nodeConfiguration(file, host)
         let storedClusterID = try storedClusterID(node, host)
         if let claim = configuration.zooKeeperClaim {
+            host.output.error("Checking ZooKeeper for other brokers. This can take 20 seconds.")
             let holder = await claim.register(using: try host.runtime())
             if let reason = claim.rejection(holder: holder, isFormatted: storedClusterID != nil) {
                 throw .failed(reason)
