@@ -82,7 +82,8 @@ extension Diagnosis {
         isFrozen
             ? "resume or restart the broker's process, or list more brokers in --bootstrap-server"
             : "check the host and port in --bootstrap-server, and start the brokers "
-                + "(`martlet up` starts a local cluster)"
+                + "(`martlet up` starts a local cluster); a SASL or TLS listener also requires "
+                + "security.protocol in the client configuration"
     }
 }
 
