@@ -359,7 +359,7 @@ extension CloseReason {
     /// The close reason as text for error messages.
     fileprivate var words: String {
         switch self {
-        case .closedByPeer: "the server closed it"
+        case .closedByPeer: "the server closed the connection"
         case .failed(let error): error.reason
         case .closedLocally: "closed here"
         case .invalidFrame(let length) where length >> 16 == 0x1503:

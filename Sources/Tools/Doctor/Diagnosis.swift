@@ -54,7 +54,7 @@ enum Diagnosis {
                     evidence: "\(address): \(reason)",
                     remedy:
                         "set advertised.listeners of broker \(id) to an address that this machine "
-                        + "reaches, or open the way to it")
+                        + "reaches, or publish or open its port")
             case .hangs(let reason):
                 return Finding(
                     .error, "silent-broker",

@@ -71,8 +71,8 @@ enum Up: Tool {
                     listener.close()
                 } catch {
                     throw .failed(
-                        "port \(port) for node \(node.id) cannot be used (\(error.reason)): end what "
-                            + "uses it, or choose another --base-port")
+                        "port \(port) for node \(node.id) cannot be used (\(error.reason)): stop the "
+                            + "process that uses it, or choose another --base-port")
                 }
             }
         }

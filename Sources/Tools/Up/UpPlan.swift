@@ -82,8 +82,8 @@ struct UpPlan: Sendable {
         let port = properties["base.port"] ?? "?"
         guard nodes == String(nodeCount), port == String(basePort) else {
             throw .failed(
-                "\(directory) holds a cluster made with --nodes \(nodes) --base-port \(port): say so "
-                    + "again, or choose another --dir")
+                "\(directory) holds a cluster made with --nodes \(nodes) --base-port \(port): pass "
+                    + "the same values, or choose another --dir")
         }
     }
 
