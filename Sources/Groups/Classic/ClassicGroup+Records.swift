@@ -87,8 +87,8 @@ extension ClassicGroup {
         assertInvariants()
     }
 
-    /// The topics that the members of a consumer group subscribe to; nil if any of them does not say it in a
-    /// form that we read, or if all subscriptions together exceed `subscriptionEntriesMax`.
+    /// Returns the topics that the members subscribe to. Returns nil if the group is empty, its protocol type is not
+    /// `consumer`, a subscription cannot be decoded, or all subscriptions together exceed `subscriptionEntriesMax`.
     func topicsOfMembers() -> Set<Identifier>? {
         guard protocolType == Self.consumerType, let name = protocolName, !members.isEmpty else {
             return nil
