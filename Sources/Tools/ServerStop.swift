@@ -45,6 +45,14 @@ enum ServerStop: Tool {
         return ExitCode.success
     }
 
+    /// Returns the IDs of the node processes whose command line names one of these configuration files.
+    static func processIDs(configurations: [String], on host: ToolHost) -> [Int32] {
+        processes(on: host).compactMap { process -> Int32? in
+            guard let path = configurationPath(process.words) else { return nil }
+            return configurations.contains(path) ? process.id : nil
+        }
+    }
+
     private struct Running {
         let id: Int32
         let words: [String]

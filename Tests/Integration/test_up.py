@@ -51,6 +51,32 @@ class Playground(Page):
         with self.assertRaises(ProcessLookupError, msg="the restarted node is stopped too"):
             os.killpg(process.pid, 0)
 
+    def test_the_commands_that_stop_orphaned_nodes_and_restart_the_cluster_are_printed(self):
+        directory = os.path.join(self.directory, "data")
+        process = self.up(BASE, "--nodes", "1", directory=directory)
+        node = self.printed(process, r"(?m)^1 +localhost:\d+ +(\d+) ")[1]
+        process.kill()
+        process.wait()
+        layout = f"--nodes 1 --base-port {BASE}"
+        self.assertIn(f"with: kill {node}\n", run("up", "--dir", directory, *layout.split(), check=False).stderr)
+        failed = run("up", "--dir", directory, "--start", "1", check=False)
+        self.assertIn(f"with: kill {node}\n", failed.stderr)
+        self.assertIn(f"martlet up --dir {directory} {layout}\n", failed.stderr)
+
+    def test_kill_fails_for_a_node_that_was_started_manually(self):
+        self.up(BASE, "--nodes", "1", directory="data")
+        directory = os.path.join(self.directory, "data")
+        run("up", "--dir", directory, "--kill", "1")
+        node = subprocess.Popen(
+            [BINARY, "server-start", "data/node-1/server.properties"], cwd=self.directory,
+            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.addCleanup(node.wait)
+        self.addCleanup(node.kill)
+        run("topics", *SERVER, "--list")
+        failed = run("up", "--dir", directory, "--kill", "1", check=False)
+        self.assertEqual((failed.returncode, failed.stdout), (1, ""))
+        self.assertIn("Node 1 is still running", failed.stderr)
+
     def test_keys_kill_and_restart_a_node_and_a_moved_directory_keeps_its_data(self):
         terminal, follower = pty.openpty()
         for descriptor in terminal, follower:

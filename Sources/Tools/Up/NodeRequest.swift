@@ -37,13 +37,42 @@ enum NodeRequest: String, CaseIterable, Sendable {
         while host.fileSystem.exists(path) {
             guard SystemClock.monotonic() < deadline, !Interruption.hasCome else {
                 try Self.delete(path, on: host)
-                throw .failed(
-                    "No `martlet up` is running in \(directory). Start the cluster with: "
-                        + "martlet up --dir \(Self.quoted(directory))")
+                throw .failed(Self.noSupervisorMessage(directory, on: host))
             }
             await pause(for: Self.pollInterval)
         }
+        if self == .kill, Self.isLocked(nodeDirectory + "/data", on: host) {
+            throw .failed(
+                "Node \(id) is still running, because this `martlet up` did not start its process. "
+                    + "Stop the process that holds the lock on \(nodeDirectory)/data/.lock."
+            )
+        }
         host.output.line(self == .kill ? "Node \(id) is stopped." : "Node \(id) is started.")
+    }
+
+    /// Returns true if another process holds the lock on a log directory.
+    private static func isLocked(_ logDirectory: String, on host: ToolHost) -> Bool {
+        do {
+            let lock = try host.fileSystem.lock(logDirectory)
+            lock.release()
+            return false
+        } catch {
+            return error.kind == .locked
+        }
+    }
+
+    /// Returns the error for a request that timed out, with the commands that restart the cluster.
+    private static func noSupervisorMessage(_ directory: String, on host: ToolHost) -> String {
+        var lines = ["No `martlet up` is running in \(directory)."]
+        var start = "martlet up --dir \(quoted(directory))"
+        if let plan = UpPlan.stored(in: directory, on: host) {
+            start += " --nodes \(plan.nodeCount) --base-port \(plan.basePort)"
+            if let stop = plan.stopCommand(host) {
+                lines.append("Its nodes are still running. Stop them with: \(stop)")
+            }
+        }
+        lines.append("Start the cluster with: \(start)")
+        return lines.joined(separator: "\n")
     }
 
     /// Deletes a request file, if it exists.

@@ -46,6 +46,11 @@ enum Up: Tool {
         }
         let plan = UpPlan(nodeCount: count, basePort: UInt16(basePort), directory: directory)
         try plan.checkMark(host)
+        if let stop = plan.stopCommand(host) {
+            throw .failed(
+                "Nodes are already running in \(directory). Stop their `martlet up`. If that "
+                    + "process was killed, stop the nodes with: \(stop)")
+        }
         let runtime = try host.runtime()
         try await checkPorts(plan, runtime)
         try plan.prepare(host, entropy: runtime.entropy, now: SystemClock.wall())

@@ -87,6 +87,25 @@ struct UpPlan: Sendable {
         }
     }
 
+    /// Reads the plan of the cluster in `directory`. Returns nil if the marker file is missing or invalid.
+    static func stored(in directory: String, on host: ToolHost) -> UpPlan? {
+        let properties: Properties
+        do { properties = try host.properties(ofFile: directory + "/up.properties") } catch {
+            return nil
+        }
+        guard let count = Int(properties["nodes"] ?? ""), (1...9).contains(count),
+            let port = UInt16(properties["base.port"] ?? ""), port <= 64_000
+        else { return nil }
+        return UpPlan(nodeCount: count, basePort: port, directory: directory)
+    }
+
+    /// Returns the command that stops the running nodes, or nil if none is running. The nodes keep running after
+    /// their `martlet up` process receives SIGKILL.
+    func stopCommand(_ host: ToolHost) -> String? {
+        let ids = ServerStop.processIDs(configurations: nodes.map(\.configuration), on: host)
+        return ids.isEmpty ? nil : "kill " + ids.map { String($0) }.joined(separator: " ")
+    }
+
     // MARK: Files
 
     /// Writes the missing configuration files and formats the unformatted directories.
