@@ -86,6 +86,15 @@ struct ProbeRoundTests {
         #expect(try findings(dead).map(\.check) == ["broker-down"])
     }
 
+    @Test func `doctor does not cite heartbeats for a fenced broker after quorum loss`() {
+        let facts = DoctorTests.facts {
+            $0.cluster = Self.cluster(fenced: [2])
+            $0.quorum = .failure(Self.timeout)
+        }
+        let evidence = Diagnosis.listeners(facts).map(\.evidence)
+        #expect(evidence == ["it was fenced before the quorum lost its leader (h:9092)"])
+    }
+
     @Test func `a denied or unsupported DescribeQuorum is not a lost quorum`() throws {
         let errors: [ClientError] = [
             .refused(.clusterAuthorizationFailed, message: nil),
@@ -189,6 +198,23 @@ struct HealthTrackerTests {
 struct StatusReportTests {
     func report(_ change: (inout ClusterFacts) -> Void = { _ in }) -> StatusReport {
         StatusReport(facts: DoctorTests.facts(change), groups: GroupLags())
+    }
+
+    @Test func `status counts a dead leader's partition as unavailable after quorum loss`() {
+        let lost = report {
+            $0.quorum = .failure(ProbeRoundTests.timeout)
+            $0.reach[1] = .down(reason: "refused")
+        }
+        let summary =
+            "Partitions: 1 total, 0 under-replicated, 0 under min ISR, 0 offline (stale); "
+            + "1 unavailable (leader does not respond)"
+        #expect(lost.lines.contains(summary))
+    }
+
+    @Test func `status does not count a dead voter as active although it fetched recently`() {
+        let killed = report { $0.reach[2] = .down(reason: "refused") }
+        #expect(killed.lines[1] == "Quorum: leader 1, epoch 3, 2 of 3 voters active")
+        #expect(killed.nodes[1].quorumRole == "absent")
     }
 
     @Test func `the status exit code distinguishes healthy, degraded and unavailable`() {

@@ -32,10 +32,14 @@ enum Diagnosis {
             let id = node.id.rawValue
             let address = node.address.description
             if node.isFenced {
+                let evidence =
+                    facts.isQuorumLost
+                    ? "it was fenced before the quorum lost its leader"
+                    : "the controller receives no heartbeats from it"
                 return Finding(
                     .error, "fenced-broker",
                     "Broker \(id) is fenced: it is down, frozen, disconnected or still starting.",
-                    evidence: "the controller receives no heartbeats from it (\(address))",
+                    evidence: "\(evidence) (\(address))",
                     remedy: "start it, or read its log; if it is gone for good: martlet cluster "
                         + "unregister --id \(id)")
             }

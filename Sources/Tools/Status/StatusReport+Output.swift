@@ -23,7 +23,7 @@ extension StatusReport {
         }
         let count = quorum.voters.count
         return "Quorum: leader \(quorum.leaderID.rawValue), epoch \(quorum.leaderEpoch.rawValue), "
-            + "\(count - quorum.absentVoters.count) of \(count) voters active"
+            + "\(count - facts.inactiveVoters.count) of \(count) voters active"
     }
 
     private var nodeLines: [String] {
@@ -41,9 +41,17 @@ extension StatusReport {
         func ids(_ brokers: [BrokerID]) -> String {
             brokers.isEmpty ? "-" : brokers.map { String($0.rawValue) }.joined(separator: ",")
         }
-        let summary =
-            "Partitions: \(facts.partitions.count) total, \(partitions.count) under-replicated, "
+        let underReplicated = partitions.count { entry in
+            entry.state != .unavailable
+                || entry.description.inSyncReplicas.count < entry.description.replicas.count
+        }
+        var summary =
+            "Partitions: \(facts.partitions.count) total, \(underReplicated) under-replicated, "
             + "\(count(.underMinISR)) under min ISR, \(count(.offline)) offline"
+        if facts.isQuorumLost { summary += " (stale)" }
+        if count(.unavailable) > 0 {
+            summary += "; \(count(.unavailable)) unavailable (leader does not respond)"
+        }
         let rows = partitions.map { entry in
             let partition = entry.description
             return [
@@ -93,10 +101,11 @@ extension StatusReport {
 
     private var quorumJSON: JSONPiece {
         let state = facts.isQuorumLost ? "no-leader" : quorum == nil ? "unknown" : "available"
+        let absent: [BrokerID]? = quorum == nil ? nil : facts.inactiveVoters
         return [
             "state": state, "leaderId": quorum?.leaderID,
             "leaderEpoch": quorum?.leaderEpoch.rawValue, "voters": quorum?.voters.map(\.id),
-            "absentVoters": quorum?.absentVoters,
+            "absentVoters": absent,
         ]
     }
 

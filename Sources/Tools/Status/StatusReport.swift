@@ -31,11 +31,13 @@ struct StatusReport: Sendable {
         let replicas: Int
     }
 
-    /// A partition that is not fully replicated.
+    /// A partition that is unavailable or not fully replicated.
     struct Partition: Sendable {
         /// The states, most severe first.
         enum State: String, CaseIterable, Sendable {
             case offline
+            /// The metadata lists a leader, but that broker does not respond.
+            case unavailable
             case underMinISR = "under-min-isr"
             case underReplicated = "under-replicated"
         }
@@ -88,7 +90,7 @@ struct StatusReport: Sendable {
         }
         let quorum = facts.activeQuorum
         let voters = quorum?.voters.map(\.id) ?? []
-        let absent = quorum?.absentVoters ?? []
+        let absent = facts.inactiveVoters
         // Before version 4.0, Kafka lists a fenced broker only as a replica.
         let ids = Set(facts.cluster.nodes.map(\.id) + voters).union(replicas.keys)
         return ids.sorted().map { id in
@@ -123,6 +125,8 @@ struct StatusReport: Sendable {
             let state: Partition.State
             if partition.leader == .none {
                 state = .offline
+            } else if facts.isUnresponsive(partition.leader) {
+                state = .unavailable
             } else if inSync < partition.replicas.count {
                 state = inSync < topic.minInSync ?? 1 ? .underMinISR : .underReplicated
             } else {
@@ -139,5 +143,24 @@ extension ClusterFacts {
     var activeQuorum: QuorumDescription? {
         guard !isQuorumLost, case .success(let quorum) = quorum else { return nil }
         return quorum
+    }
+
+    /// The followers that have not fetched recently or whose broker is down. The last fetch of a node that was
+    /// just killed is still recent.
+    var inactiveVoters: [BrokerID] {
+        guard let active = activeQuorum else { return [] }
+        let absent = active.absentVoters
+        return active.voters.map(\.id).filter { id in
+            if case .down? = reach[id], id != active.leaderID { return true }
+            return absent.contains(id)
+        }
+    }
+
+    /// Returns true if the broker is down or does not respond to requests.
+    func isUnresponsive(_ broker: BrokerID) -> Bool {
+        switch reach[broker] ?? .notAsked {
+        case .down, .hangs: true
+        case .answers, .notAsked, .silent, .otherCluster, .otherNode: false
+        }
     }
 }
