@@ -155,6 +155,7 @@ class Outages(unittest.TestCase):
             self.start(Cluster(1, advertised_listeners=f"PLAINTEXT://{closed}"))
             self.tool("log-dirs", "--describe").wait_for("set advertised.listeners of broker 1")
             missing.wait_for("No broker is reachable.")
+            missing.wait_for("list the other brokers in --bootstrap-server or MARTLET_BOOTSTRAP_SERVER")
             self.assertIn("advertised-listener", run("doctor", *self.server, check=False).stdout)
 
     def test_a_group_consumer_reports_an_offsets_topic_that_cannot_be_created(self):

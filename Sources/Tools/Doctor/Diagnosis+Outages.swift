@@ -81,7 +81,8 @@ extension Diagnosis {
     static func noServerRemedy(isFrozen: Bool) -> String {
         isFrozen
             ? "resume or restart the broker's process, or list more brokers in --bootstrap-server"
-            : "check the host and port in --bootstrap-server, and start the brokers "
+            : "check the host and port, list the other brokers in --bootstrap-server or "
+                + "\(BootstrapServers.variable), or start the brokers "
                 + "(`martlet up` starts a local cluster); a SASL or TLS listener also requires "
                 + "security.protocol in the client configuration"
     }

@@ -250,7 +250,8 @@ struct UpSupervisor {
             hasStarted = true
             let servers = plan.servers.map(\.description).joined(separator: ",")
             let started = "started in \(elapsed.inMilliseconds) ms: --bootstrap-server \(servers)"
-            host.output.progress([started] + table)
+            let export = "export \(BootstrapServers.variable)=\(servers)"
+            host.output.progress([started, "In other terminals, run: \(export)"] + table)
         } else if elapsed > Self.startTimeout, !hasReportedSlowStart {
             hasReportedSlowStart = true
             host.output.error(
