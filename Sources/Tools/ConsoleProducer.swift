@@ -45,6 +45,8 @@ enum ConsoleProducer: Tool {
 
     /// The maximum number of bytes per read from standard input.
     private static let readBytes = 256 << 10
+    /// How long the final flush may take after a signal.
+    private static let flushTimeout = Duration.seconds(5)
 
     static func run(
         _ arguments: Arguments, on host: ToolHost
@@ -66,14 +68,8 @@ enum ConsoleProducer: Tool {
 
         let producer = Producer(client, producer: settings, runtime: try host.runtime())
         let failures = FailureLog(host.output)
-        // The first Ctrl-C flushes the buffered records before exiting. A second Ctrl-C exits immediately.
-        Interruption.onEach {
-            guard Interruption.count == 1 else { HostProcess.exit(ExitCode.interrupted) }
-            Task {
-                await producer.close()
-                HostProcess.exit(ExitCode.interrupted)
-            }
-        }
+        let unacked = UnackedRecords()
+        closeOnSignal(producer, unacked: unacked, output: host.output)
         let isTyped = StandardStreams.isInputTerminal
         var failed: ToolFailure?
         var isOver = false
@@ -96,11 +92,37 @@ enum ConsoleProducer: Tool {
                 isOver = true
             }
             // The lines that precede an invalid line are still produced.
-            await send(records, through: producer, isSync: arguments.has("sync"), failures)
+            await send(records, through: producer, isSync: arguments.has("sync"), failures, unacked)
         }
         await producer.close()
         if let failed { throw failed }
         return failures.count > 0 ? ExitCode.failure : ExitCode.success
+    }
+
+    /// Installs the signal handler. The first signal flushes the buffered records for at most `flushTimeout` and then
+    /// exits. A second signal exits immediately.
+    private static func closeOnSignal(
+        _ producer: Producer, unacked: UnackedRecords, output: ToolOutput
+    ) {
+        let reportAndExit: @Sendable () -> Void = {
+            let count = unacked.count
+            if count > 0 {
+                let subject = count == 1 ? "1 record was" : "\(count) records were"
+                output.diagnostic(["Interrupted. \(subject) not acknowledged and may be lost."])
+            }
+            HostProcess.exit(ExitCode.interrupted)
+        }
+        Interruption.onEach {
+            guard Interruption.count == 1 else { return reportAndExit() }
+            Task {
+                await producer.close()
+                reportAndExit()
+            }
+            Task {
+                await pause(for: Self.flushTimeout)
+                reportAndExit()
+            }
+        }
     }
 
     private static func input() async throws(ToolFailure) -> SharedBytes {
@@ -111,16 +133,25 @@ enum ConsoleProducer: Tool {
 
     private static func send(
         _ records: [ProducerRecord], through producer: Producer, isSync: Bool,
-        _ failures: FailureLog
+        _ failures: FailureLog, _ unacked: UnackedRecords
     ) async {
+        unacked.add(records.count)
         guard isSync else {
             await producer.enqueue(records) { _, result in
-                if case .failure(let error) = result { failures.note(error) }
+                switch result {
+                case .success: unacked.acknowledge()
+                case .failure(let error): failures.note(error)
+                }
             }
             return
         }
         for record in records {
-            do { _ = try await producer.send(record) } catch { failures.note(error) }
+            do {
+                _ = try await producer.send(record)
+                unacked.acknowledge()
+            } catch {
+                failures.note(error)
+            }
         }
     }
 
@@ -153,6 +184,17 @@ enum ConsoleProducer: Tool {
         client.retryBackoff = try milliseconds("retry-backoff-ms") ?? client.retryBackoff
         client.metadataMaxAge = try milliseconds("metadata-expiry-ms") ?? client.metadataMaxAge
     }
+}
+
+/// A counter of the records that were read but not acknowledged: buffered, in flight or failed.
+private final class UnackedRecords: Sendable {
+    private let state = Mutex<Int>(0)
+
+    var count: Int { state.withLock { $0 } }
+
+    func add(_ records: Int) { state.withLock { $0 += records } }
+
+    func acknowledge() { state.withLock { $0 -= 1 } }
 }
 
 /// A counter of failed sends. It prints the first errors and suppresses consecutive duplicates.

@@ -112,6 +112,21 @@ class Outages(unittest.TestCase):
         waiting.wait_for("The cluster has recovered.")
         self.assertEqual(waiting.stdout, "")
 
+    def test_the_console_producer_limits_its_flush_after_sigterm_and_reports_unacknowledged_records(self):
+        self.start(Cluster(1))
+        self.cluster.create_topic("t")
+        producer = self.tool("console-producer", "--topic", "t")
+        os.write(producer.process.stdin.fileno(), b"first\n")
+        self.tool("console-consumer", "--topic", "t", "--partition", "0", "--offset", "earliest",
+                  "--max-messages", "1").wait_for("first", "stdout")
+        self.cluster.nodes[1].kill()
+        os.write(producer.process.stdin.fileno(), b"second\nthird\n")
+        producer.wait_for("No broker is reachable.")
+        producer.process.terminate()
+        self.assertEqual(producer.process.wait(20), 130)
+        # The broker may have been killed before it acknowledged the first record.
+        self.assertRegex(producer.stderr, "[23] records were not acknowledged")
+
     def test_a_frozen_node_and_its_partitions_are_reported_and_a_healthy_cluster_is_not(self):
         self.start(Cluster(3))
         create = ["topics", *self.server, "--create", "--topic"]
