@@ -166,7 +166,7 @@ enum ConsoleConsumer: Tool {
         let wanted = TopicPartition(topic, Int32(number))
         guard all.contains(wanted) else {
             throw .failed(
-                ClientError.unknownPartition(wanted, partitionCount: all.count).description)
+                "Partition \(wanted) does not exist. The topic's partition count is \(all.count).")
         }
         return wanted
     }

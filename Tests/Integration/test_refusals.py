@@ -45,7 +45,7 @@ REFUSED = [
     ("configs", ["--alter", "--broker", "1", "--add-config", "node.id=4"], "node.id"),
     ("console-producer", ["--topic", "a b"], "INVALID_TOPIC_EXCEPTION"),
     ("console-consumer", ["--topic", "nope", "--timeout-ms", "5000"], "Topic 'nope' does not exist"),
-    ("console-consumer", ["--topic", "t", "--partition", "9", "--offset", "earliest"], "none is number 9"),
+    ("console-consumer", ["--topic", "t", "--partition", "9", "--offset", "earliest"], "Partition t-9 does not exist"),
     ("console-consumer", ["--topic", "a b", "--group", "g"], "INVALID_TOPIC_EXCEPTION"),
     ("console-consumer", ["--topic", "nope", "--group", "g"], "Topic 'nope' does not exist"),
     ("console-producer", ["--topic", "nope"], "Topic 'nope' does not exist"),

@@ -110,7 +110,9 @@ struct ClusterChanges: Sendable {
     private static func list(_ names: [String], internalCount: Int) -> String {
         var parts = Array(names.prefix(partitionsPerLineMax))
         if names.count > parts.count { parts.append("\(names.count - parts.count) more") }
-        if internalCount > 0 { parts.append("\(internalCount) of internal topics") }
+        if internalCount > 0 {
+            parts.append("\(internalCount) internal partition\(internalCount == 1 ? "" : "s")")
+        }
         return parts.joined(separator: ", ")
     }
 }
