@@ -113,7 +113,7 @@ extension ClientError: CustomStringConvertible {
             "batch at offset \(offset.rawValue) of \(partition) is damaged: \(reason)"
         case .refused(let code, let message): message ?? Self.words(for: code)
         case .unknownPartition(let partition, let count):
-            "topic \(partition.topic) has \(count) partitions, none is number \(partition.partition)"
+            "topic \(partition.topic) has \(count) partitions, so partition \(partition.partition) does not exist"
         case .bufferExhausted(let limit):
             "no room in the producer's buffer within \(limit.inMilliseconds) ms"
         case .recordTooLarge(let size, let limit):

@@ -14,6 +14,9 @@ public struct ClientCore {
     let configuration: ClientConfiguration
     var network: Network
     var metadata: MetadataCache
+    /// The server of the last Metadata request, until it responds. A retry prefers another server, because an
+    /// isolated leader closes the connection in order to send the client elsewhere (decision 0066).
+    private var unansweredMetadataServer: ServerAddress?
     var calls: CallTable
     var producer: ProducerCore?
     var consumer: ConsumerCore?
@@ -141,13 +144,17 @@ extension ClientCore {
 
     private mutating func refreshMetadata(now: Instant) {
         guard metadata.isRefreshDue(now: now), needsMetadata else { return }
-        guard let peer = network.anyPeer(now: now) else { return }
+        guard let peer = network.anyPeer(now: now, besides: unansweredMetadataServer) else {
+            return
+        }
+        unansweredMetadataServer = network.address(of: peer)
         network.submit(
             metadata.ask(now: now), for: .metadata, to: peer,
             deadline: now + configuration.requestTimeout, now: now)
     }
 
     private mutating func metadataAnswered(version: Int16, body: SharedBytes, now: Instant) {
+        unansweredMetadataServer = nil
         var reader = ByteReader(body)
         do {
             switch configuration.endpointType {
