@@ -33,11 +33,20 @@ public struct Identifier: Sendable {
 }
 
 extension Identifier: Hashable, Comparable {
-    public static func == (a: Self, b: Self) -> Bool { a.text.compareBytes(to: b.text) == 0 }
+    /// For ASCII, the operators of `String` compare bytes and are faster. Both counts take constant time for ASCII.
+    private static func isASCII(_ text: String) -> Bool { text.utf8.count == text.utf16.count }
 
-    public static func < (a: Self, b: Self) -> Bool { a.text.compareBytes(to: b.text) < 0 }
+    public static func == (a: Self, b: Self) -> Bool {
+        isASCII(a.text) && isASCII(b.text) ? a.text == b.text : a.text.compareBytes(to: b.text) == 0
+    }
 
-    public func hash(into hasher: inout Hasher) { text.hashBytes(into: &hasher) }
+    public static func < (a: Self, b: Self) -> Bool {
+        isASCII(a.text) && isASCII(b.text) ? a.text < b.text : a.text.compareBytes(to: b.text) < 0
+    }
+
+    public func hash(into hasher: inout Hasher) {
+        if Self.isASCII(text) { text.hash(into: &hasher) } else { text.hashBytes(into: &hasher) }
+    }
 }
 
 extension Identifier: ExpressibleByStringInterpolation {
