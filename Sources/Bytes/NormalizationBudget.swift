@@ -1,6 +1,6 @@
 /// Bounds the time that `String` can spend on comparing or hashing untrusted text.
 ///
-/// `String` normalizes text that is not ASCII, and sorts each run of combining marks with an insertion sort. The time is
+/// `String` normalizes text that is not ASCII, and sorts each run of combining marks with an insertion sort. That is
 /// quadratic in the length of the run: one comparison of 480 KB takes a minute. The budget charges one unit for each
 /// scalar that is not ASCII, and one more for each combining mark that precedes it in the same run.
 public struct NormalizationBudget: Sendable {

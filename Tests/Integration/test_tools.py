@@ -9,6 +9,7 @@ import re
 import select
 import signal
 import socket
+import struct
 import subprocess
 import tempfile
 import threading
@@ -119,12 +120,11 @@ class OnACluster(unittest.TestCase):
         for address in counts:
             for _ in range(9):
                 with socket.create_connection(("127.0.0.1", self.cluster.nodes[1].port), LIMIT, (address, 0)) as peer:
-                    # Who is refused hears the end at once.
-                    peer.settimeout(0.1)
-                    try:
-                        peer.recv(1)
-                    except TimeoutError:
-                        counts[address] += 1
+                    # The broker closes a connection over the limit at its first request, unless that is a broker's.
+                    with contextlib.suppress(ConnectionResetError, BrokenPipeError):
+                        peer.sendall(struct.pack(">ihhih", 10, 18, 0, 1, -1))  # ApiVersions v0
+                        counts[address] += len(peer.recv(1))
+                time.sleep(0.05)
         self.assertEqual(counts["127.0.0.3"], 9)
         self.assertLess(counts["127.0.0.2"], 8)
         self.assertGreater(counts["127.0.0.2"], 2)

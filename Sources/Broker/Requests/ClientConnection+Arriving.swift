@@ -29,7 +29,7 @@ extension ClientConnection {
     }
 
     /// Whether a frame bypasses the budget. Any client can send a node's software name, which therefore exempts only
-    /// small frames. Small frames on a controller listener never wait, so that the quorum does not depend on the budget.
+    /// small frames. Small frames on a controller listener never wait, so the quorum does not depend on the budget.
     private func isExempt(frameOf byteCount: Int) -> Bool {
         guard byteCount <= Arrival.unprovenMax else { return isNodes == true }
         return mayBeNodes || server.listener.kind == .controller
