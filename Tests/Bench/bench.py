@@ -1,8 +1,8 @@
-"""Speed, memory and moments of brokers on this machine, printed as one table; nothing is asserted.
+"""Measures broker throughput, latency, memory, startup and failover on this machine and prints one table.
 
-A figure is the median of several runs, with least and most. The floor, what the machine must pay whoever the
-broker is (floor.c), is measured in turn with the runs, because the machine's own speed changes from minute to
-minute. What fails is told, and the rest goes on; then the exit status is 1.
+Nothing is asserted. Each figure is the median of several runs, with the minimum and maximum. The floor is the minimum
+cost that any broker has on this machine (floor.c). It is measured between the runs, because the machine's speed varies
+from minute to minute. If a benchmark fails, the failure is reported, the others still run, and the exit status is 1.
 """
 
 import argparse
@@ -41,19 +41,19 @@ def requests(table, _):
             table.row(f"{name}: {what}", now, "", f"was {before:.0f}", digits=0)
 
 
-# Each with the seconds that it takes here, and those of a further run.
+# Each entry holds the function, its estimated fixed duration in seconds, and the estimated seconds per run.
 PARTS = {
     "start": (moments.start, 1, 0.5), "idle": (moments.idle, 3, 6), "partitions": (moments.partitions, 1, 10),
     "failover": (moments.failover, 5, 20), "curves": (curves, 30, 5), "scale": (scale, 60, 10),
     "groups": (groups, 100, 0), "counts": (requests, 25, 0)}
 QUICK = ("loads", "start", "idle")
 SECONDS_OF_A_LOAD = (3, 4)
-# A hot fetch of which a larger share came from the disk is none, and is made so often at most.
+# A page-cache fetch run is invalid if more than this fraction came from disk. It is tried at most ATTEMPTS times.
 FROM_DISK_MAX, ATTEMPTS = 0.005, 3
 
 
 class Loads:
-    """The cells of cells.py, ours and theirs in turn."""
+    """Runs the cells of cells.py, alternating between Martlet and the comparison cluster if there is one."""
 
     def __init__(self, report, options, programs):
         self.report, self.options, self.programs = report, options, programs
@@ -62,7 +62,7 @@ class Loads:
         load = cell.load
         theirs = Theirs(self.options.against, self.options.against_pids) if self.options.against else None
         if theirs:
-            # Clusters are compared with their like.
+            # Use as many brokers as the comparison cluster has.
             brokers = len(theirs.servers.split(","))
             if brokers < load.replication or load.cold or load.way == "catch-up":
                 print(f"{cell.name}: left out, the other cluster cannot be asked for it", flush=True)
@@ -81,7 +81,10 @@ class Loads:
             self.report.ratio(cell.name, *figures.values())
 
     def _true_run(self, cell, load, side, turn):
-        """Some kernels drop cached pages within seconds though memory is free (DAMON)."""
+        """Runs a cell, and retries if a fetch that should hit the page cache read from disk.
+
+        Some kernels evict cached pages within seconds even though memory is free (DAMON).
+        """
         for attempt in range(ATTEMPTS):
             figures = self._run(cell, load, side, f"{turn}-{attempt}")
             if load.way != "fetch" or load.cold or figures.get("from disk", 0) <= FROM_DISK_MAX:
@@ -117,7 +120,7 @@ class Loads:
 
 
 def plan(options):
-    """What is to be done: names, seconds that it may take, and how."""
+    """Returns the selected benchmarks as (name, estimated seconds, function)."""
     report, runs = options.report, options.runs
     loads = Loads(report, options, options.programs)
     first, more = SECONDS_OF_A_LOAD
@@ -140,7 +143,7 @@ def perform(tasks, report):
             print(f"\r\033[K[{number}/{len(tasks)}, {left / 60:.0f} min left] {name}\r", end="", file=sys.stderr)
         try:
             task()
-        except Exception as error:  # The rest is worth having, whatever went wrong here.
+        except Exception as error:  # Continue with the remaining benchmarks after any error.
             report.failed(name, error)
         done += seconds
     report.explain()
@@ -165,7 +168,7 @@ def read_options():
 
 
 def main():
-    # Whoever ends this ends the nodes with it.
+    # Turn SIGTERM into a normal exit, so that cleanup stops the nodes.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     options = read_options()
     options.report = report = Report()

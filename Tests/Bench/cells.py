@@ -1,4 +1,4 @@
-"""The loads of `make bench` as a table: a baseline, and what changes one thing of it."""
+"""The workloads of `make bench`: a baseline, and variants that change one aspect of it."""
 
 from dataclasses import dataclass, field, replace
 from typing import Callable
@@ -6,27 +6,28 @@ from typing import Callable
 
 @dataclass(frozen=True)
 class Load:
-    """What a load is made of; the defaults are the baseline."""
+    """The parameters of a workload. The defaults are the baseline."""
 
-    # produce, fetch, catch-up (a follower copies all), or echo: from a producer to a consumer at the end.
+    # One of produce, fetch, catch-up (a follower replicates the whole log), or echo (end to end, from a producer to a
+    # consumer at the log end).
     way: str = "produce"
-    # martlet: our own tools, librdkafka: client.c, none: a batch that is made once and sent again and again.
+    # One of martlet (Martlet's perf tools), librdkafka (client.c), or none (one prebuilt batch, sent repeatedly).
     client: str = "martlet"
     records: int = 1_000_000
     size: int = 1024
     partitions: int = 6
     nodes: int = 1
     replication: int = 1
-    # flush.before.ack
+    # The value of the topic config flush.before.ack.
     durable: bool = False
     acks: str = "1"
     batch: int = 131_072
     linger: int = 5
     compression: str = "none"
-    # Records each second; 0: as many as go.
+    # Records per second, or 0 for no limit.
     rate: int = 0
     clients: int = 1
-    # Read from the disk.
+    # Whether the log is evicted from the page cache first, so that fetches read from disk.
     cold: bool = False
 
     @property
@@ -37,8 +38,11 @@ class Load:
 
 @dataclass(frozen=True)
 class Target:
-    """The most that is asked of a column. It may depend on what else was measured: medians of the cells
-    before by name, and `sync`, the p99 of a sync in milliseconds."""
+    """An upper limit for one column of the results.
+
+    The limit may depend on other measurements: the medians of earlier cells by name, and `sync`, the p99 latency of a
+    disk sync in milliseconds.
+    """
 
     column: str
     text: str
@@ -50,7 +54,7 @@ class Cell:
     name: str
     load: Load
     targets: tuple = field(default=())
-    # Whether its throughput over time is drawn; latencies of all steady loads are.
+    # Whether the plot shows this cell's throughput over time. Latencies are plotted for every fixed-rate workload.
     is_drawn: bool = False
 
 
@@ -83,7 +87,7 @@ CELLS = [
     _cell("batches of up to 1 MB", batch=1_000_000),
     _cell("batches made before", client="none"),
     _cell("records of 100 B", size=100, records=5_000_000),
-    # A client that makes so many records takes the processors, and their caches, from the broker.
+    # A client that encodes this many records competes with the broker for CPUs and CPU caches.
     _cell("records of 100 B, made before", at_most("s/GB", 0.7), client="none", size=100, records=10_000_000),
     _cell("records of 64 KiB", size=65_536, records=15_000),
     _cell("lz4", compression="lz4", records=500_000),

@@ -1,9 +1,10 @@
-"""What a request costs, counted and not timed: instructions (callgrind) and allocations (counted.c) of the broker.
+"""Counts the broker's instructions (callgrind) and allocations (counted.c) per request.
 
 usage: counts.py debug|release [--record]
 
-Six fixed requests are sent one by one, again and again. What costs more than counts.tsv says for this kind of
-build, by more than the tolerance, is told, and the status is 1. With --record the counts are written there.
+The script sends six fixed requests repeatedly, one at a time. If a count exceeds the baseline in counts.tsv for this
+build configuration by more than the tolerance, it reports the request and exits with status 1. With --record it writes
+the counts to counts.tsv.
 """
 
 import argparse
@@ -28,14 +29,14 @@ from usage import allocations  # noqa: E402
 
 RECORDED = os.path.join(HERE, "counts.tsv")
 HEAD = "build\trequest\tinstructions\tallocations"
-# More than a build was seen to differ from itself, instructions and allocations. Without the optimizer a wake-up
-# allocates as well, and how many there are is a matter of time.
+# Tolerance factors for instructions and allocations, above the variation observed between runs of one build. In a debug
+# build each wake-up also allocates, and the number of wake-ups depends on timing.
 TOLERANCES = {"debug": (1.25, 2), "release": (1.15, 1.15)}
 EACH, BEFORE = 100, 50
 
 
 def requests(connection):
-    """The requests by name, after what they need is there."""
+    """Creates the records and the group that the requests need, and returns the requests by name."""
     large, one = frames.records(64, 1000), frames.records(1, 100)
     connection.insist(frames.produce("written", one))
     for _ in range(20):
@@ -53,7 +54,7 @@ def requests(connection):
 
 
 class Allocations:
-    """A node that counts what it allocates."""
+    """Counts a node's allocations by preloading counted.c."""
 
     windows = 15
 
@@ -73,7 +74,7 @@ class Allocations:
 
 
 class Instructions:
-    """A node under callgrind, which dumps what it has counted when it is told."""
+    """Counts a node's instructions by running it under callgrind, which dumps its counters on request."""
 
     windows = 3
 
@@ -84,7 +85,7 @@ class Instructions:
         self.dumps = os.path.join(directory, "callgrind")
         self.prefix = Allocations(directory).prefix + [
             "valgrind", "--tool=callgrind", f"--callgrind-out-file={self.dumps}"]
-        # What a node that has nothing to do costs each second.
+        # Instructions per second of an idle node.
         self.idle = 0
 
     def begin(self, pid):
@@ -107,17 +108,17 @@ class Instructions:
 
 
 def count(counter):
-    """What one request costs, by its name."""
+    """Returns the count per request, keyed by request name."""
     found = {}
-    # A node that is counted is slow, and must not be taken for dead.
+    # An instrumented node is slow. Long timeouts keep the controller from fencing it.
     with Cluster(1, broker_session_timeout_ms=120_000, broker_heartbeat_interval_ms=20_000) as cluster:
         node = cluster.nodes[1]
         node.binary, node.prefix = counter.binary, counter.prefix
         cluster.start(timeout=120)
         for topic in ("written", "read"):
-            # What waits for the disk wakes up more or less often.
+            # Waiting for a disk sync would cause a varying number of wake-ups.
             cluster.create_topic(topic, flush_before_ack="false")
-        # One on each of the two loops: a request costs more if another loop owns the partition.
+        # Open one connection on each of the two event loops. A request costs more if another loop owns the partition.
         connections = [frames.Connection(node.port) for _ in range(2)]
         by_name = requests(connections[0])
         counter.begin(node.process.pid)
@@ -138,7 +139,7 @@ def measure():
 
 
 def read(kind):
-    """What is recorded for this kind of build."""
+    """Returns the baseline in counts.tsv for this build configuration."""
     with open(RECORDED) as file:
         rows = [line.rstrip("\n").split("\t") for line in file][1:]
     return {name: (float(i), float(a)) for build, name, i, a in rows if build == kind}
@@ -153,14 +154,14 @@ def record(kind, found):
 
 
 def compare(kind, found):
-    """Prints what is recorded as well, and answers what costs too much."""
+    """Prints the counts next to the baseline, and returns the names of the requests that exceed the tolerance."""
     recorded, (more_instructions, more_allocations) = read(kind), TOLERANCES[kind]
     worse, better = [], []
     print(f"{'what a request costs':30} {'instructions':>13} {'recorded':>10} {'allocations':>12} {'recorded':>10}")
     for name, now in found.items():
         before = recorded.get(name, (float("nan"), float("nan")))
         print(f"{name:30} {now[0]:13.0f} {before[0]:10.0f} {now[1]:12.0f} {before[1]:10.0f}")
-        # A single allocation of few is more than the tolerance, and still only one.
+        # Allow one extra allocation, which would exceed the relative tolerance when the count is small.
         if now[0] > before[0] * more_instructions or now[1] > before[1] * more_allocations + 1:
             worse.append(name)
         elif now[0] * more_instructions < before[0]:
@@ -175,7 +176,7 @@ def main():
     parser.add_argument("kind", choices=["debug", "release"], help="how the binary was built")
     parser.add_argument("--record", action="store_true", help="write the counts to counts.tsv")
     options = parser.parse_args()
-    # Whoever ends this ends the node with it.
+    # Turn SIGTERM into a normal exit, so that cleanup stops the node.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     if platform.machine() != "x86_64":
         print("Only those of x86-64 are recorded: nothing is compared.")

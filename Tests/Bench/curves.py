@@ -1,24 +1,24 @@
-"""Whether the cost of a request grows with what a broker holds: partitions, or connections."""
+"""Measures whether the cost of a request grows with a broker's number of partitions or connections."""
 
 import frames
 from cluster import Cluster, many_descriptors
 from usage import cpu
 
 STEPS = (10, 100, 1_000, 10_000)
-# At most so many partitions are made by one request.
+# The maximum number of partitions that one request creates.
 TOPIC = 1_000
 REQUESTS, UNDER_WAY = 10_000, 10
 
 
 def curves(table, runs):
-    """Processor time of requests that are the same each time, ten under way; one record is written, or nothing read."""
+    """Measures CPU time per request with ten in flight. Each request produces one record, or fetches no data."""
     with many_descriptors():
         _partitions(table, runs)
         _connections(table, runs)
 
 
 def _partitions(table, runs):
-    """One cluster that grows; every partition has a record."""
+    """Adds partitions to one cluster step by step. Every partition contains a record."""
     with Cluster(1) as cluster:
         cluster.start()
         connections = [frames.Connection(cluster.nodes[1].port)]
@@ -33,7 +33,7 @@ def _partitions(table, runs):
 
 
 def _connections(table, runs):
-    """All connections take their turns."""
+    """Adds connections step by step, and sends the requests round-robin over all of them."""
     with Cluster(1) as cluster:
         cluster.start()
         connections = [frames.Connection(cluster.nodes[1].port)]
@@ -55,7 +55,7 @@ def _measure(table, node, connections, held, of, runs):
     for what, requests in (
             ("write", [frames.produce("asked", data, p) for p in range(UNDER_WAY)]),
             ("read", [frames.fetch("asked", 0, 1, p) for p in range(UNDER_WAY)])):
-        # The first round on each connection and partition is no measure.
+        # Warm up each connection and partition before measuring.
         _drive(connections, requests, len(connections))
         figures = []
         for _ in range(runs):
@@ -67,7 +67,7 @@ def _measure(table, node, connections, held, of, runs):
 
 
 def _drive(connections, requests, count):
-    """Sends so many, the next ones when all that are under way are answered."""
+    """Sends `count` requests in rounds. A round starts when all in-flight requests have their responses."""
     for first in range(0, count, UNDER_WAY):
         used = [connections[(first + n) % len(connections)] for n in range(UNDER_WAY)]
         for connection, request in zip(used, requests):

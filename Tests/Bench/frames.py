@@ -1,4 +1,4 @@
-"""Requests as bytes, each the same every time, and connections that carry them."""
+"""Pre-encoded Kafka requests, and a minimal connection that sends them."""
 
 import socket
 import struct
@@ -11,7 +11,7 @@ CLIENT = b"\0\5bench"
 
 
 def frame(key, version, body, number=0):
-    """A request with its length; the header is that of versions before the flexible ones."""
+    """Encodes a length-prefixed request with the non-flexible request header."""
     head = struct.pack(">hhi", key, version, number) + CLIENT
     return struct.pack(">i", len(head) + len(body)) + head + body
 
@@ -30,12 +30,12 @@ def varint(number):
 
 
 def compact(value):
-    """A text, or none, of the flexible versions."""
+    """Encodes a compact nullable string, as used by flexible versions."""
     return b"\0" if value is None else varint(len(value) + 1) + value.encode()
 
 
 class Reader:
-    """An answer of the flexible versions."""
+    """A decoder for responses in flexible versions."""
 
     def __init__(self, data):
         self.data, self.at = data, 0
@@ -71,7 +71,7 @@ class Refused(Exception):
 
 class Request(NamedTuple):
     frame: bytes
-    # Where the error code stands in the answer; none if an answer has several.
+    # The byte position of the error code in the response, or None if the response has several error codes.
     error_at: int | None
 
     def check(self, answer):
@@ -100,19 +100,19 @@ def produce(topic, data, partition=0, acks=1):
 
 
 def fetch(topic, offset, most, partition=0):
-    """Fetch, version 11, that does not wait."""
+    """Fetch, version 11, with a maximum wait time of zero."""
     body = struct.pack(">iiiibii", -1, 0, 0, most, 0, 0, -1) + struct.pack(">i", 1) + text(topic)
     body += struct.pack(">iiiqqi", 1, partition, -1, offset, -1, most) + struct.pack(">i", 0) + text("")
     return Request(frame(1, 11, body), 4 + 4 + 2 + 4 + 4 + 2 + len(topic) + 4 + 4)
 
 
 def metadata(topic):
-    """Metadata, version 7, of one topic that is there."""
+    """Metadata, version 7, for one existing topic."""
     return Request(frame(3, 7, struct.pack(">i", 1) + text(topic) + b"\0"), None)
 
 
 def commit(group, topic, offset):
-    """OffsetCommit, version 2, of who is in no group."""
+    """OffsetCommit, version 2, from a client that is not a group member."""
     body = text(group) + struct.pack(">i", -1) + text("") + struct.pack(">qi", -1, 1)
     body += text(topic) + struct.pack(">iiq", 1, 0, offset) + text("")
     return Request(frame(8, 2, body), -2)
@@ -133,7 +133,7 @@ class Connection:
         self.socket.sendall(data)
 
     def answer(self):
-        """The next answer, without its length."""
+        """Returns the next response without its length prefix."""
         while len(self.buffer) < 4 or len(self.buffer) < 4 + struct.unpack_from(">i", self.buffer)[0]:
             more = self.socket.recv(1 << 20)
             if not more:
@@ -151,7 +151,7 @@ class Connection:
         return answer
 
     def insist(self, request, seconds=30):
-        """Asks until there is no error, as of a leader or coordinator that has just been made."""
+        """Retries the request until it succeeds, for example while a new leader or coordinator is still loading."""
         deadline = time.monotonic() + seconds
         while True:
             try:

@@ -1,10 +1,12 @@
-"""Groups of the consumer protocol (KIP-848) on one broker: what a heartbeat of a member among ten thousand costs, and how
-soon a new member is served where a hundred groups have ten members and 900 partitions each; how long the loop of a group
-with a thousand members and ten thousand partitions is held up by its targets. Bounded in count and time.
+"""Benchmarks consumer protocol groups (KIP-848) on one broker.
+
+It measures the CPU cost of a heartbeat with 10,000 members; the time until a new member gets its assignment, with 100
+groups of 10 members and 900 partitions each; and how long computing the target assignment for 1,000 members and 10,000
+partitions blocks the event loop. Each part is bounded in count and time.
 
 usage: group_bench.py [--members N] [--groups N] [--only heartbeats,newcomers,stall]
 
-Members are lines of a table, not processes: their requests travel over a few connections, many in flight.
+Members are simulated objects rather than processes. Their requests are pipelined over a few connections.
 """
 
 import argparse
@@ -32,7 +34,7 @@ PARTS = ("newcomers", "heartbeats", "stall")
 
 
 class Member:
-    """A consumer that gives up and takes over at once, as it is told."""
+    """A simulated consumer that revokes and accepts partitions as soon as the coordinator requests it."""
 
     def __init__(self, group, topic):
         self.group, self.topic = group, topic
@@ -69,7 +71,7 @@ class Member:
         error = reader.take(">h")
         message = reader.text()
         if error in (LOADING, NOT_COORDINATOR):
-            # It comes back with its next heartbeat, and says again what it has.
+            # The next heartbeat retries and reports the owned partitions again.
             self.has_news = True
             return
         assert error == 0, f"{self.group}: error {error}: {message}"
@@ -94,7 +96,7 @@ class Line(Connection):
     """A connection with many requests in flight."""
 
     def beat(self, members, window=100):
-        """One heartbeat of each member; returns the longest time to an answer."""
+        """Sends one heartbeat for each member, and returns the longest response time in seconds."""
         longest = 0
         for start in range(0, len(members), window):
             part = members[start:start + window]
@@ -106,7 +108,7 @@ class Line(Connection):
         return longest
 
     def answer(self):
-        """What stands behind the header."""
+        """Returns a reader positioned after the header of the next response."""
         reader = Reader(super().answer())
         reader.take(">i")
         reader.varint()
@@ -114,7 +116,7 @@ class Line(Connection):
 
 
 def settle(line, members, partitions, seconds=120):
-    """Heartbeats until the members of each group share all partitions evenly, and nobody has anything to say."""
+    """Sends heartbeats until every assignment is complete and balanced, and no member has a change to report."""
     groups = {}
     for member in members:
         groups.setdefault(member.group, []).append(member)
@@ -132,7 +134,7 @@ def is_settled(members, partitions):
 
 
 def heartbeats(node, table, count):
-    """Processor time of one heartbeat with `count` members, ten in each group."""
+    """Measures the CPU time of one heartbeat with `count` members in groups of ten."""
     line = Line(node.port)
     members = [Member(f"idle-{n // MEMBERS}", "small") for n in range(count)]
     settle(line, members, MEMBERS)
@@ -148,11 +150,11 @@ def heartbeats(node, table, count):
 
 
 def newcomers(node, table, groups):
-    """A new member in each group, one after the other, while all others go on with a heartbeat each 5 s."""
+    """Adds a member to one group after another, while members of the other groups continue to send heartbeats."""
     line = Line(node.port)
     members = [Member(f"busy-{n // MEMBERS}", "large") for n in range(groups * MEMBERS)]
     settle(line, members, PARTITIONS)
-    # Else the first newcomer waits until the last target of its group is a second old (KIP-1263).
+    # Otherwise the first new member waits until its group's last target assignment is one second old (KIP-1263).
     time.sleep(1)
     by_group = {}
     for member in members:
@@ -168,7 +170,7 @@ def newcomers(node, table, groups):
         while new.count < PARTITIONS // (MEMBERS + 1):
             line.beat([new] + old)
             for member in old:
-                # Nobody stops: what does not go to the new member stays where it was all the time.
+                # The rebalance is incremental: members keep every partition that does not move to the new member.
                 fewest = min(fewest, member.count)
             assert time.monotonic() < began + 30, "the new member is not served"
         waits.append(time.monotonic() - began)
@@ -183,8 +185,10 @@ def newcomers(node, table, groups):
 
 
 def stall(node, table):
-    """The longest heartbeat of a neighbour on the same partition while a member comes to a very large group, with targets made on
-    the loop and away from it."""
+    """Measures how long a join to a very large group delays another group on the same coordinator partition.
+
+    The target assignment is computed first on the event loop, and then on background threads.
+    """
     for way in ("loop", "threads"):
         group = f"huge-{way}"
         offload = "true" if way == "threads" else "false"
@@ -224,9 +228,9 @@ def measure(table, members=10_000, groups=100, only=PARTS):
         if "heartbeats" in only:
             heartbeats(node, table, members)
     if "stall" in only:
-        # All groups are neighbours here.
+        # With a single offsets partition, all groups share one coordinator partition.
         with single(offsets_topic_num_partitions=1) as cluster:
-            # One request may not make as many.
+            # A single request cannot create this many partitions.
             cluster.create_topic("huge", HUGE_PARTITIONS // 2, 1)
             run("topics", "--bootstrap-server", cluster.bootstrap, "--alter", "--topic", "huge",
                 "--partitions", str(HUGE_PARTITIONS))
@@ -236,7 +240,7 @@ def measure(table, members=10_000, groups=100, only=PARTS):
 
 @contextlib.contextmanager
 def single(**settings):
-    """A node with the coordinator of all groups, and sessions that do not end."""
+    """Starts one node that coordinates all groups, with a session timeout that outlasts the benchmark."""
     cluster = Cluster(
         1, group_consumer_max_session_timeout_ms=600_000, group_consumer_session_timeout_ms=600_000, **settings)
     try:

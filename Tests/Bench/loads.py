@@ -1,4 +1,4 @@
-"""One load, sent by a client to a cluster: what the client tells of it, and what it cost the brokers."""
+"""Runs one workload against a cluster, and collects the client's results and the brokers' resource usage."""
 
 import json
 import os
@@ -18,12 +18,12 @@ REQUESTS = "kafka_network_requestmetrics_requests_total"
 
 
 class Ours:
-    """A cluster of this build, made for one cell."""
+    """A Martlet cluster of the build under test, created for one cell."""
 
     name = "martlet"
 
     def __init__(self, nodes, counter=None):
-        """`counter`: counted.so, which then counts on every node."""
+        """`counter` is the path of counted.so. If it is given, every node counts its allocations."""
         self.cluster = Cluster(nodes, auto_leader_rebalance_enable="false")
         self.nodes = list(self.cluster.nodes.values())
         if counter:
@@ -54,7 +54,7 @@ class Ours:
         run("topics", "--bootstrap-server", self.servers, "--delete", "--topic", topic)
 
     def evict(self, topic):
-        """Has the topic read from the disk."""
+        """Evicts the topic's files from the page cache, so that fetches read from disk."""
         for node in self.nodes:
             for place, _, names in os.walk(os.path.join(node.directory, "data")):
                 for name in names if os.path.basename(place).startswith(topic + "-") else []:
@@ -63,13 +63,13 @@ class Ours:
                         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
     def counts(self):
-        """Requests and allocations until now."""
+        """Returns the total numbers of requests and allocations so far."""
         return (sum(value(node, REQUESTS) for node in self.nodes),
                 sum(allocations(self._counted(node)) for node in self.nodes))
 
 
 class Theirs:
-    """A cluster that somebody runs. Its processes are known if they are here and named."""
+    """An external cluster for comparison. Its resource usage is measured only if local process IDs are given."""
 
     cluster = None
 
@@ -90,7 +90,7 @@ class Theirs:
 
 
 def send(load, servers, topic, programs):
-    """Has the client do the load; seconds, records, percentiles, and megabytes per second over time."""
+    """Runs the workload's client. Returns the duration, latency percentiles, and throughput over time in MB/s."""
     if load.client == "librdkafka":
         return _by_librdkafka(load, servers, topic, programs)
     if load.client == "none":
@@ -99,7 +99,7 @@ def send(load, servers, topic, programs):
 
 
 def _by_ready_batches(load, servers, topic):
-    """Two connections, each with a partition of its own and five requests under way."""
+    """Sends a prebuilt batch over two connections, each with its own partition and five requests in flight."""
     batch, under_way, connections = 1000, 5, 2
     count = load.records // batch // connections
     data = frames.records(batch, load.size)
@@ -160,13 +160,14 @@ def _by_our_consumer(load, servers, topic):
 
 
 def measure(side, load, topic, programs):
-    """One run: the figures of a line of the table."""
+    """Runs the workload once, and returns the figures for one row of the table."""
     for pid in side.pids:
         forget_peak(pid)
-    # A steady load writes little, and would be there when the host takes the memory back, which stops the machine.
+    # Skip this for a fixed-rate workload. It writes little, and would still be running when the host reclaims the
+    # memory, which pauses the virtual machine.
     if load.way != "fetch" and not load.rate:
         take_memory(load.volume * load.replication)
-    # Making the files of its partitions is no part of a steady load.
+    # Create the partitions' files first, so that a fixed-rate workload does not measure their creation.
     if load.rate:
         send(replace(load, way="produce", records=1), side.servers, topic, programs)
     read = sum(map(read_from_disk, side.pids))
@@ -190,7 +191,7 @@ def costs(load, used, copies=1):
 
 
 def catch_up(side, load, topic):
-    """One run: a node is away while the topic is written, and then copies all of it."""
+    """Stops a node, writes the topic, and measures how fast the restarted node replicates all of it."""
     from confluent_kafka.admin import AdminClient
 
     away = side.nodes[-1]
@@ -211,7 +212,7 @@ def catch_up(side, load, topic):
 
 
 def count(load, programs):
-    """System calls and allocations for each request, of a short run of its own."""
+    """Counts system calls and allocations per request in a separate short run."""
     load = replace(load, records=max(load.records // 10, 1_000))
     with Ours(load.nodes, programs.counted) as side:
         side.create("counted", load)

@@ -1,4 +1,4 @@
-"""What is no load: a start, an idle node, a thousand partitions, leaders that move."""
+"""Benchmarks other than workloads: startup, an idle node, creating 1,000 partitions, and leader failover."""
 
 import socket
 import time
@@ -9,7 +9,7 @@ from usage import cpu, resident
 
 
 def start(table, runs):
-    """From process start to serving, on an empty directory."""
+    """Measures the time from process start until the node is ready, with an empty log directory."""
     starts = []
     for _ in range(max(runs, 3)):
         with Cluster(1) as cluster:
@@ -26,10 +26,10 @@ def start(table, runs):
 
 
 def idle(table, runs):
-    """Memory and processor time of a node that only holds connections."""
+    """Measures the memory and CPU time of a node that only has idle connections."""
     with many_descriptors() as hard:
         for count, most in ((100, "<= 30"), (10_000, "<= 150")):
-            # A node leaves an eighth of its descriptors to others than clients.
+            # A node reserves an eighth of its file descriptors for uses other than client connections.
             if count + 200 > hard * 7 / 8:
                 raise AssertionError(f"{count} connections need more open files than {hard}")
             with Cluster(1) as cluster:
@@ -52,13 +52,13 @@ def _hold(table, node, count, most, runs):
 
 
 def partitions(table, runs):
-    """Three nodes cold, a topic of 1,000 partitions, and a first record on each of them."""
+    """Measures a cold start of three nodes, the creation of 1,000 partitions, and the first write to each."""
     from confluent_kafka.admin import AdminClient, NewTopic
 
     cold, created, first, again = [], [], [], []
     for _ in range(runs):
-        # ext4 searches long for inodes other than those of files removed in the last five seconds, which the
-        # run before has just done by the thousand: no cluster's figure.
+        # ext4 avoids reusing inodes freed in the last five seconds, and searches slowly for others. The previous run
+        # has just deleted thousands of files, which would distort this measurement.
         time.sleep(6)
         with Cluster(3) as cluster:
             cluster.format()
@@ -84,7 +84,7 @@ def partitions(table, runs):
 
 
 def come_back(node):
-    """Seconds from the start of a node that was killed until it serves."""
+    """Restarts a killed node, and returns the seconds until it is ready."""
     began = time.monotonic()
     node.start()
     node.wait_ready(120)
@@ -92,13 +92,13 @@ def come_back(node):
 
 
 def shown(admin, topics):
-    """All partitions of the topics as a node shows them."""
+    """Returns all partitions of the topics from a Metadata response."""
     found = admin.list_topics(timeout=30).topics
     return [p for name in topics if name in found for p in found[name].partitions.values()]
 
 
 def wait_in_sync(admin, topics, count):
-    """Waits until every one of three replicas is in sync."""
+    """Waits until all `count` partitions have three in-sync replicas."""
     deadline = time.monotonic() + 120
     while True:
         found = shown(admin, topics)
@@ -109,7 +109,7 @@ def wait_in_sync(admin, topics, count):
 
 
 def write_everywhere(cluster, topics, each, linger):
-    """One acks=all record on each partition; the seconds that it took."""
+    """Writes one record with acks=all to each partition, and returns the elapsed seconds."""
     from confluent_kafka import Producer
 
     producer = Producer({
@@ -130,7 +130,7 @@ def write_everywhere(cluster, topics, each, linger):
 
 
 def failover(table, runs):
-    """The longest gap between acknowledged writes of librdkafka, and how soon a command moves a leader."""
+    """Measures librdkafka's longest gap between acknowledged writes, and the time of a preferred leader election."""
     from confluent_kafka.admin import AdminClient
 
     promised = {"kill": "<= 1", "pause": "<= 5", "terminate": "<= 0.2"}
@@ -146,7 +146,7 @@ def failover(table, runs):
 
 
 def _move(cluster, admin):
-    """A node hands its leaders over and comes back; what is measured gives them back."""
+    """Restarts the preferred leader, and returns the seconds that a preferred leader election takes to restore it."""
     wait_in_sync(admin, ["bench"], 3)
     preferred = shown(admin, ["bench"])[0].replicas[0]
     node = cluster.nodes[preferred]

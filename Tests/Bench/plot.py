@@ -1,4 +1,4 @@
-"""The picture of a bench as SVG: latencies by percentile, throughput over time, cost against what a broker holds."""
+"""Plots benchmark results as SVG: latency by percentile, throughput over time, and request cost against broker size."""
 
 import math
 import statistics
@@ -7,23 +7,23 @@ from typing import NamedTuple
 
 COLOURS = ["#1b6ca8", "#d1495b", "#2e933c", "#edae49", "#7b4b94", "#00798c", "#8d6a4f", "#5c677d"]
 WIDTH, HEIGHT = 960, 320
-# The names of the lines stand at the right.
+# The right margin holds the legend.
 LEFT, RIGHT, TOP, BOTTOM = 62, 320, 34, 44
 
 
 class Panel(NamedTuple):
     title: str
     x: str
-    # Name and points of each line.
+    # The name and the points of each line.
     lines: list
-    # Values on the axis and what stands there; none: whole numbers.
+    # (value, label) pairs for the x axis. If the list is empty, numeric ticks are generated.
     ticks: list = []
-    # Which axes are: "x", "y", "xy".
+    # The logarithmic axes: "x", "y" or "xy".
     logarithmic: str = ""
 
 
 class Scale:
-    """From values to places; a logarithmic one begins at a power of ten."""
+    """A mapping from values to coordinates on one axis. A logarithmic scale starts at a power of ten."""
 
     def __init__(self, values, start, end, is_logarithmic):
         self.is_logarithmic = is_logarithmic
@@ -71,7 +71,7 @@ def _panel(panel):
 
 
 def draw(panels):
-    """All panels that have lines, one below the other."""
+    """Returns an SVG document with all non-empty panels stacked vertically."""
     panels = [panel for panel in panels if panel.lines]
     out = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{len(panels) * HEIGHT}" '
            'font-family="sans-serif" font-size="12"><rect width="100%" height="100%" fill="white"/>']
@@ -81,13 +81,13 @@ def draw(panels):
     return "\n".join(out + ["</svg>"]) + "\n"
 
 
-# Percentiles by how rare they are, each step ten times as rare.
+# The x position of each percentile p, which is 1 / (1 - p).
 PERCENTILES = {"p50": 2, "p75": 4, "p90": 10, "p95": 20, "p99": 100, "p99.5": 200, "p99.9": 1e3, "p99.95": 2e3,
                "p99.99": 1e4}
 
 
 def picture(rows):
-    """What the rows of a report have to draw."""
+    """Returns the SVG plot for the rows of a report."""
     ticks = [(rare, name[1:] + " %") for name, rare in PERCENTILES.items()
              if name in ("p50", "p90", "p99", "p99.9", "p99.99")]
     latencies, speeds, curves = [], [], {"partitions": {}, "connections": {}}

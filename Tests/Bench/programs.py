@@ -1,4 +1,4 @@
-"""The C programs beside this file, built where they are needed."""
+"""Builds and runs the C helper programs in this directory."""
 
 import json
 import os
@@ -26,8 +26,11 @@ class Programs:
             os.path.join(CHECKSUMS, "crc32c.c"), "-lpthread")
 
     def floor(self, what, amount):
-        """Seconds of processor time for a gigabyte (produce, batched, fetch, polled, replicas), microseconds for a record
-        (record), or the p99 of a sync in ms (sync)."""
+        """Runs floor.c, which measures the machine's minimum cost of an operation.
+
+        Returns CPU seconds per gigabyte (produce, batched, fetch, polled, replicas), microseconds per record (record),
+        or the p99 latency of a disk sync in milliseconds (sync).
+        """
         if what in ("produce", "batched", "replicas"):
             take_memory(amount / 1e3 * (3 if what == "replicas" else 1))
         done = subprocess.run(

@@ -1,9 +1,12 @@
-"""The table of a bench: printed as it comes, kept for the JSON. A figure is a median, with least and most."""
+"""The benchmark results table.
+
+Rows are printed as they arrive and kept for the JSON output. Each figure is a median, with the minimum and maximum.
+"""
 
 import os
 import statistics
 
-# Columns of a load: name, what it means.
+# The name and description of each workload column.
 COLUMNS = {
     "MB/s": "payload",
     "p50": "ms, from when a record was due to its acknowledgement, or to its consumer",
@@ -18,12 +21,12 @@ COLUMNS = {
     "allocs": "allocations, likewise",
 }
 WIDE, NARROW = 50, 11
-# Of the processors' time: a host that takes more has its pauses in the percentiles.
+# The fraction of CPU steal time above which the hypervisor's pauses distort the latency percentiles.
 STOLEN_MAX = 0.02
 
 
 def short(number):
-    """Three digits that count."""
+    """Formats a number with about three significant digits."""
     if number is None:
         return "-"
     digits = 0 if number >= 100 else 1 if number >= 10 else 2 if number >= 0.2 else 3
@@ -38,7 +41,7 @@ class Report:
     def __init__(self):
         self.rows = []
         self.failures = []
-        # Medians of loads by name, for targets that depend on them.
+        # The medians of each workload by name, for targets that depend on them.
         self.known = {}
         self._headed = None
 
@@ -48,7 +51,7 @@ class Report:
         self._headed = kind
 
     def load(self, cell, side, runs):
-        """A line of medians, and one of least and most; `runs` are figures by column."""
+        """Prints a line of medians and a line of ranges. Each element of `runs` maps column names to figures."""
         self._head("load", COLUMNS)
         found = {name: [run[name] for run in runs if run.get(name) is not None] for name in COLUMNS}
         middle = {name: median(values) for name, values in found.items()}
@@ -79,7 +82,7 @@ class Report:
         return {"what": target.text, "verdict": verdict}
 
     def ratio(self, name, ours, theirs):
-        """How many times the other cluster's figures ours are."""
+        """Prints the ratio of Martlet's figures to those of the comparison cluster."""
         pairs = {c: (median([r[c] for r in ours if r.get(c) is not None]),
                      median([r[c] for r in theirs if r.get(c) is not None])) for c in COLUMNS}
         ratios = {c: a / b if a is not None and b else None for c, (a, b) in pairs.items()}
@@ -88,7 +91,7 @@ class Report:
         self.rows.append({"what": name, "side": "ratio", "median": ratios})
 
     def row(self, name, values, unit, target="", digits=2, **more):
-        """One figure that is no load's; `more` is for the picture."""
+        """Prints a single figure that does not belong to a workload. `more` holds extra data for the plot."""
         self._head("row", ["median", "least", "most", "unit", "asked"])
         values = values if isinstance(values, list) else [values]
         figures = [statistics.median(values), min(values), max(values)]
@@ -103,7 +106,7 @@ class Report:
         self.failures.append({"what": name, "reason": reason})
 
     def explain(self):
-        """What the columns of loads mean, once, at the end."""
+        """Prints the legend of the workload columns, once at the end."""
         if not self.known:
             return
         print()

@@ -1,4 +1,4 @@
-"""Ten thousand partitions on each of three nodes: memory, descriptors and maps, and how fast leaders move."""
+"""Measures memory, file descriptors, mappings and failover time with 10,000 partitions on each of three nodes."""
 
 import os
 import time
@@ -29,7 +29,7 @@ def scale(table, runs):
         cluster.start()
         admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
         began = time.monotonic()
-        # All are led by node 1, so that its end moves all of them.
+        # Node 1 leads every partition, so killing it moves all leaders.
         assignment = [[1, 2, 3]] * EACH
         for name in TOPICS:
             admin.create_topics([NewTopic(name, EACH, replica_assignment=assignment)])[name].result(60)
@@ -45,7 +45,7 @@ def scale(table, runs):
 
 
 def moves(table, cluster, runs):
-    """Node 1 is killed, comes back, and gets its leaders back, again and again."""
+    """Repeatedly kills node 1, restarts it, and moves leadership back to it."""
     from confluent_kafka.admin import AdminClient
 
     others = [cluster.nodes[2], cluster.nodes[3]]
@@ -67,7 +67,7 @@ def moves(table, cluster, runs):
 
 
 def until(is_so):
-    """Seconds until it is so."""
+    """Polls until the condition is true, and returns the elapsed seconds."""
     began = time.monotonic()
     while not is_so():
         if time.monotonic() - began > 60:

@@ -1,4 +1,4 @@
-"""What processes cost, as the kernel counts it: processor time, memory, system calls, allocations."""
+"""Reads the resource usage of processes: CPU time, memory, system calls and allocations."""
 
 import contextlib
 import mmap
@@ -11,19 +11,19 @@ import time
 
 
 def cpu(pid):
-    """Processor seconds of a process, user and kernel, to the nanosecond."""
+    """Returns the user and kernel CPU time of a process in seconds, with nanosecond resolution."""
     return time.clock_gettime(~pid << 3 | 2)
 
 
 def machine_times():
-    """Ticks of all processors until now: those that the host took from this machine, and all."""
+    """Returns the steal ticks and the total ticks of all CPUs since boot."""
     with open("/proc/stat") as file:
         ticks = [int(word) for word in file.readline().split()[1:9]]
     return ticks[7], sum(ticks)
 
 
 def status(pid, field):
-    """Megabytes that /proc/PID/status tells: VmRSS, or VmHWM, the most since `forget_peak`."""
+    """Returns a field of /proc/PID/status in megabytes: VmRSS, or VmHWM (the peak since `forget_peak`)."""
     with open(f"/proc/{pid}/status") as file:
         for line in file:
             if line.startswith(field):
@@ -36,7 +36,7 @@ def resident(pid):
 
 
 def read_from_disk(pid):
-    """Gigabytes that a process has had from a disk."""
+    """Returns the gigabytes that a process has read from disk."""
     with open(f"/proc/{pid}/io") as file:
         return next(int(line.split()[1]) for line in file if line.startswith("read_bytes")) / 1e9
 
@@ -47,33 +47,38 @@ def forget_peak(pid):
 
 
 def take_memory(gigabytes):
-    """Has the host give this machine so much memory, which is free again then.
+    """Touches and frees memory, so that the hypervisor has backed it before the measurement starts.
 
-    Hosts take back what is free for two seconds (free page reporting), and giving it again costs up to 1 s/GB, charged
-    to whoever writes a log next. A broker whose files fill the memory, as they do after a while, never pays that."""
+    A hypervisor reclaims memory that has been free for two seconds (free page reporting). Faulting it back in costs up
+    to 1 s/GB, which is charged to the next process that writes a log. A long-running broker never pays this cost,
+    because its files fill the page cache.
+    """
     with open("/proc/meminfo") as file:
         free = next(int(line.split()[1]) * 1024 for line in file if line.startswith("MemFree"))
-    # Others take some of it, and not all that is used next is what was given last.
+    # Touch extra memory: other processes use some, and the kernel does not always reuse the pages freed last.
     size = int(min((1 + 2 * gigabytes) * 1e9, free * 0.9))
     mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | mmap.MAP_POPULATE).close()
 
 
 def value(node, name):
-    """Sum of a metric's series."""
+    """Returns the sum of all series of a metric."""
     return sum(float(line.split()[-1]) for line in node.metrics().splitlines()
                if line.startswith(name + "{") or line.startswith(name + " "))
 
 
 def allocations(path):
-    """What counted.c has counted."""
+    """Returns the allocation count that counted.c has written to `path`."""
     with open(path, "rb") as file:
         return struct.unpack("Q", file.read(8))[0]
 
 
 @contextlib.contextmanager
 def system_calls(pids):
-    """Counts into the list that it gives; none where `perf` is missing or may not count. Nothing is slowed
-    down by it, as a tracer would: how much one read finds is a matter of time."""
+    """Counts system calls with `perf`, and appends the count to the yielded list on exit.
+
+    The list stays empty if `perf` is missing or lacks permission. A tracer would slow the process down and change the
+    count, because the amount of data that one read returns depends on timing.
+    """
     counted = []
     if not shutil.which("perf"):
         yield counted

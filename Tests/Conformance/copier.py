@@ -1,9 +1,11 @@
-"""Copies the records of a topic to another exactly once, as a process of its own that tests start again when it fails.
+"""A process that copies one topic to another exactly once. The tests restart it when it fails.
 
-copier.py CLIENT BOOTSTRAP SOURCE TARGET: every transaction has some copies, and the offsets of what was copied. CLIENT is
-librdkafka, kafka-python or aiokafka. Whatever its client tells of ends it, and so does a transaction that takes too long:
-kafka-python 3.0 loses a request whose coordinator is gone, and waits for ever. The next one fences it, and goes on where
-the last commit was.
+usage: copier.py CLIENT BOOTSTRAP SOURCE TARGET
+
+Each transaction contains copied records and their source offsets. CLIENT is librdkafka, kafka-python or aiokafka. The
+process exits if its client raises an error or if a transaction takes too long. The time limit is needed because
+kafka-python 3.0 loses a request whose coordinator has failed, and then waits forever. The next process fences the
+previous one and resumes from the last commit.
 """
 
 import asyncio
@@ -11,16 +13,16 @@ import signal
 import sys
 
 PARTITIONS = 3
-# Records in a transaction, at most.
+# The maximum number of records in a transaction.
 BATCH = 200
-# Milliseconds: of one request, and of a transaction that nobody goes on with.
+# The request timeout and the transaction timeout, in milliseconds.
 REQUEST, TRANSACTION = 3_000, 10_000
-# Seconds that a transaction may take, with all that its client asks again.
+# The time limit for one transaction in seconds, including the client's retries.
 PATIENCE = 10
 
 
 def next_turn():
-    """Nobody stops the alarm of a process that hangs."""
+    """Restarts the watchdog timer. If the process hangs, SIGALRM terminates it."""
     signal.alarm(PATIENCE)
     return True
 
@@ -30,7 +32,7 @@ def librdkafka(bootstrap, source, target):
 
     common = {"bootstrap.servers": bootstrap, "socket.timeout.ms": REQUEST}
     producer = Producer({**common, "transactional.id": target, "transaction.timeout.ms": TRANSACTION, "linger.ms": 0})
-    # First of all: what its predecessor has committed is known from then on.
+    # This must come first: it completes the previous process's transaction, so the committed offsets are final.
     producer.init_transactions(PATIENCE)
     consumer = Consumer({
         **common, "group.id": target, "isolation.level": "read_committed", "enable.auto.commit": False,

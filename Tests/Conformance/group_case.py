@@ -1,4 +1,4 @@
-"""What the tests of groups share: a running cluster, a topic with records in it, consumers, and ways to wait."""
+"""The shared fixture of the group tests: a running cluster, a topic with records, consumers and polling helpers."""
 
 import os
 import socket
@@ -15,7 +15,7 @@ RECORDS = 200
 
 
 class GroupCase(unittest.TestCase):
-    """Tests on one cluster of three."""
+    """A base class for tests that share one cluster of three nodes."""
 
     PROPERTIES = {"group_initial_rebalance_delay_ms": 200}
 
@@ -26,13 +26,13 @@ class GroupCase(unittest.TestCase):
         cls.cluster.start()
 
     def filled(self, partitions=4):
-        """A topic named after the test, with RECORDS records."""
+        """Creates a topic with RECORDS records, named after the test, and returns its name."""
         name = self.id().split(".")[-1].replace("test_", "")
         self.fill(name, partitions)
         return name
 
     def fill(self, name, partitions=4):
-        """Makes a topic with RECORDS records."""
+        """Creates a topic with RECORDS records."""
         from confluent_kafka import Producer
 
         self.cluster.create_topic(name, partitions, 3)
@@ -48,13 +48,13 @@ class GroupCase(unittest.TestCase):
             "bootstrap.servers": self.cluster.bootstrap, "group.id": group,
             "auto.offset.reset": "earliest", "enable.auto.commit": False,
             "session.timeout.ms": 6000, "heartbeat.interval.ms": 500, **more}
-        # None takes a setting out: some belong to one protocol only.
+        # A value of None removes a setting, because some settings apply to only one group protocol.
         consumer = Consumer({name: value for name, value in wanted.items() if value is not None})
         consumer.subscribe([topic])
         return consumer
 
     def read(self, consumers, count, seconds=40):
-        """What the consumers got, until `count` records are there."""
+        """Polls the consumers until they have received `count` records, and returns the records."""
         got = []
         deadline = time.monotonic() + seconds
         while len(got) < count:
@@ -72,7 +72,7 @@ class GroupCase(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline, what)
 
     def coordinator(self, group):
-        """Node number of the group's coordinator."""
+        """Returns the node id of the group's coordinator."""
         body = struct.pack(">hhih4s", 10, 0, 1, 4, b"test") + self.string(group)
         with socket.create_connection(("127.0.0.1", self.live_port()), 10) as connection:
             connection.sendall(struct.pack(">i", len(body)) + body)

@@ -1,16 +1,18 @@
-"""A member of a group as a process of its own, so that tests can kill and stop it.
+"""A consumer group member that runs as a separate process, so that tests can kill or pause it.
 
-group_member.py CLIENT BOOTSTRAP GROUP TOPIC PROTOCOL SESSION [INSTANCE]: prints a line `partition offset` for each
-record, flushed before the offsets are committed; ends on SIGTERM, leaving the group. CLIENT is librdkafka, kafka-python or
-aiokafka; only the first knows a PROTOCOL other than classic. SESSION is in milliseconds; the broker says what holds for
-the consumer protocol.
+usage: group_member.py CLIENT BOOTSTRAP GROUP TOPIC PROTOCOL SESSION [INSTANCE]
+
+The process prints a line `partition offset` for each record and flushes its output before it commits offsets. On
+SIGTERM it leaves the group and exits. CLIENT is librdkafka, kafka-python or aiokafka. Only librdkafka supports a
+PROTOCOL other than classic. SESSION is the session timeout in milliseconds. With the consumer protocol, the broker sets
+the session timeout instead.
 """
 
 import asyncio
 import signal
 import sys
 
-# Milliseconds.
+# The heartbeat interval in milliseconds.
 HEARTBEAT = 300
 
 ending = []
@@ -41,8 +43,8 @@ def librdkafka(bootstrap, group, topic, protocol, session, instance=None):
             try:
                 consumer.commit(asynchronous=False)
             except KafkaException:
-                # The group has gone on without us, or its coordinator is being replaced: who owns the
-                # partitions reads the records again.
+                # The group has rebalanced without this member, or the coordinator is failing over. The next owner of
+                # the partitions reads the records again.
                 continue
     consumer.close()
 
@@ -60,7 +62,7 @@ def kafka_python(bootstrap, group, topic, _, session):
         try:
             batches = consumer.poll(200)
         except KafkaError as error:
-            # This client tells of a connection that was refused while it looked for the coordinator.
+            # kafka-python raises an error if a connection is refused during coordinator discovery.
             if not error.retriable:
                 raise
             continue

@@ -1,4 +1,4 @@
-"""What the tests share that ask a group's coordinator by hand, for what a client of today would not show."""
+"""The shared fixture of tests that send raw requests to a group coordinator, for cases that clients do not expose."""
 
 from group_case import GroupCase
 from cluster import run
@@ -16,14 +16,14 @@ class HandCase(GroupCase):
 
     def setUp(self):
         self.name = self.id().split(".")[-1].replace("test_", "")
-        # Who may not see the group may not ask where it is either.
+        # The coordinator's node id, if a test pins it. FindCoordinator fails once an ACL denies Describe on the group.
         self.place = None
 
     def tool(self, name, *arguments):
         return run(name, "--bootstrap-server", self.cluster.bootstrap, *arguments)
 
     def ask(self, api, version, **fields):
-        """What the group's coordinator answers, asked again while that moves."""
+        """Sends a request to the group's coordinator and returns the response. Retries while the coordinator moves."""
         found = {}
 
         def is_answered():

@@ -1,9 +1,10 @@
-"""The own tests of librdkafka, from Debian's source package, against three nodes.
+"""Runs librdkafka's test suite, from Debian's source package, against three nodes.
 
 usage: librdkafka_suite.py DIRECTORY [TEST...]
 
-Fetches, builds and runs them below DIRECTORY, where their output stays; a TEST is its number, as 0081. Takes half an hour; the
-status is that of the tests. What cannot pass against Kafka 4 either is left out, and said.
+The script downloads, builds and runs the tests in DIRECTORY, and leaves their output there. TEST is a test number, such
+as 0081. A full run takes half an hour. The exit status is 0 if all tests pass. Tests that also fail against Kafka 4 are
+skipped and listed.
 """
 
 import glob
@@ -24,16 +25,16 @@ LEFT_OUT = {
     "0092": "changes the format of messages, which Kafka 4.0 made one",
     "0129": "wants segments below a mebibyte, the least since Kafka 4.0",
 }
-# Consumers whose topic was deleted hang when they are destroyed, whatever the broker: librdkafka's issue 4362. The other parts
-# of this test are run one by one. 0098 meets it now and then: its log ends with "partition count changed from 1 to 0", and it
-# fails after six minutes.
+# With any broker, a consumer whose topic was deleted hangs when it is destroyed (librdkafka issue 4362). The subtests
+# of 0113 that are not affected run one by one. Test 0098 occasionally hits the same bug: its log ends with "partition
+# count changed from 1 to 0", and it fails after six minutes.
 PARTS = {"0113": [
     "b_subscribe", "c_subscribe", "d_change", "e_change", "f_assign", "g_incremental", "k_add", "l_unsubscribe",
     "m_unsubscribe", "o_java", "s_subscribe", "t_max", "u_multiple", "v_commit", "x_incremental"]}
 
 
 def fetch(directory):
-    """The unpacked sources; the package lists of this machine stay as they are."""
+    """Downloads and unpacks the sources and returns their path. Does not modify the system's package lists."""
     found = glob.glob(os.path.join(directory, "librdkafka-*", "tests"))
     if found:
         return os.path.dirname(found[0])
@@ -51,7 +52,7 @@ def fetch(directory):
 
 
 def build(sources):
-    """Makes the library, the tests, and what they start of Kafka: its tools are ours, its client in Java is Kafka's."""
+    """Builds the library, the tests and a Kafka home directory with Martlet's tools and Kafka's Java client."""
     home = os.path.join(sources, "kafka")
     os.makedirs(os.path.join(home, "bin"), exist_ok=True)
     os.makedirs(os.path.join(home, "libs"), exist_ok=True)
@@ -60,7 +61,7 @@ def build(sources):
     for target, name in wanted:
         if not os.path.lexists(os.path.join(home, name)):
             os.symlink(target, os.path.join(home, name))
-    # Ours has the tools of Kafka, and runs no classes.
+    # Martlet's kafka-run-class.sh runs only Kafka's tools, so replace it with a script that runs any Java class.
     script = os.path.join(home, "bin", "kafka-run-class.sh")
     if os.path.lexists(script):
         os.unlink(script)
@@ -80,11 +81,11 @@ def build(sources):
 
 
 def play(tests, environment, test, part=""):
-    """Runs one test, or all if it is empty; whether it passed."""
+    """Runs one test, or all tests if `test` is empty. Returns True on success."""
     name = "-".join(word for word in (test or "all", part) if word)
     path = os.path.join(tests, f"{name}.log")
     with open(path, "w") as log:
-        # Side by side the tests close each other's sockets.
+        # Run the tests one at a time (-p1), because parallel tests close each other's sockets.
         done = subprocess.run(
             ["./test-runner", "-L", "-p1"], cwd=tests, stdout=log, stderr=log,
             env={**environment, "TESTS": test, "SUBTESTS": part})

@@ -1,4 +1,4 @@
-"""Access rules as foreign clients and the tool set them, and what those see whom a rule denies something."""
+"""Tests ACL management by third-party clients and the `acls` tool, and the errors that denied clients receive."""
 
 import os
 import sys
@@ -10,7 +10,7 @@ from group_case import RECORDS, GroupCase  # noqa: E402
 from cluster import run  # noqa: E402
 from wire import Connection  # noqa: E402
 
-# Who connects to a plaintext listener.
+# The principal of clients on a plaintext listener.
 NOBODY = "User:ANONYMOUS"
 
 
@@ -23,7 +23,7 @@ class AccessRules(GroupCase):
         return run("acls", "--bootstrap-server", self.cluster.bootstrap, *arguments, check=check)
 
     def rule(self, *words):
-        """A rule until the test is over."""
+        """Adds an ACL and removes it at the end of the test."""
         self.tool("--add", *words)
         self.addCleanup(self.tool, "--remove", "--force", *words)
 
@@ -31,7 +31,7 @@ class AccessRules(GroupCase):
         self.rule("--deny-principal", NOBODY, "--operation", operation, *resource)
 
     def soon(self, check, seconds=20):
-        """Brokers learn of rules a moment after the controller took them."""
+        """Polls `check` until it is true. Brokers receive ACLs shortly after the controller has accepted them."""
         deadline = time.monotonic() + seconds
         while not check():
             self.assertLess(time.monotonic(), deadline)
@@ -64,7 +64,7 @@ class AccessRules(GroupCase):
                 ResourceType.TOPIC, "other", ResourcePatternType.LITERAL, None, None, AclOperation.ANY,
                 AclPermissionType.ANY)]).values():
             self.assertEqual(future.result(10), rules[2:])
-        # What no client may send twice in other words is refused.
+        # The request is rejected because the only valid name of the cluster resource is `kafka-cluster`.
         with self.assertRaisesRegex(Exception, "INVALID|nvalid"):
             wrong = AclBinding(
                 ResourceType.BROKER, "elsewhere", ResourcePatternType.LITERAL, "User:ann", "*",
@@ -118,7 +118,7 @@ class AccessRules(GroupCase):
         from confluent_kafka import KafkaError, Producer
 
         topic = self.filled()
-        # A topic that a rule is about is open to nobody else.
+        # Once a topic has an ACL, every access that no ACL allows is denied.
         self.rule("--allow-principal", NOBODY, "--topic", topic)
         self.deny("Write", "--topic", topic)
 
@@ -129,7 +129,7 @@ class AccessRules(GroupCase):
             self.assertEqual(producer.flush(20), 0)
             return told
         self.soon(lambda: outcome() == [KafkaError.TOPIC_AUTHORIZATION_FAILED])
-        # Reading goes on.
+        # The client can still read the topic.
         reader = self.librdkafka(topic, topic)
         self.addCleanup(reader.close)
         self.assertGreaterEqual(len(self.read([reader], RECORDS)), RECORDS)
@@ -145,7 +145,7 @@ class AccessRules(GroupCase):
             (future,) = admin.create_topics([NewTopic("never", 1, 3)], **more).values()
             error = future.exception(20)
             return error and error.args[0].code()
-        # A rule for the topic alone still leaves the right to create any, which nobody is denied here.
+        # Denying Create on the topic is not enough, because the client still has Create on the cluster.
         self.assertIsNone(outcome(validate_only=True))
         self.rule("--allow-principal", NOBODY, "--cluster")
         self.deny("Create", "--cluster")
@@ -203,7 +203,7 @@ class AccessRules(GroupCase):
             reader.poll(0.05)
             return {each.topic for each in reader.assignment()} == {"find-a", "find-b"}
 
-        # No topic changes when the rule goes.
+        # Removing the ACL changes no topic metadata, but the pattern must still be evaluated again.
         self.tool("--remove", "--force", "--deny-principal", NOBODY, "--operation", "Describe", "--topic", "find-b")
         self.soon(finds_both)
 
@@ -225,7 +225,7 @@ class AccessRules(GroupCase):
         self.assertIn("User:ann", refused.stderr)
 
     def test_only_nodes_ask_for_the_state_of_share_groups(self):
-        # The nodes are at one address, and go on.
+        # The nodes connect from 127.0.0.1 and must keep their access.
         self.rule("--allow-principal", NOBODY, "--allow-host", "127.0.0.1", "--operation", "All", "--cluster")
         self.rule("--deny-principal", NOBODY, "--deny-host", "127.0.0.2", "--operation", "ClusterAction", "--cluster")
         connection = Connection(f"127.0.0.1:{self.cluster.port(1)}", "127.0.0.2")

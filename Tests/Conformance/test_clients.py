@@ -95,7 +95,7 @@ class Clients(unittest.TestCase):
         made = admin.create_topics(
             [NewTopic("not-waited-for", 1, 3),
              NewTopic("not-made", 1, 3, config={"no.such.setting": "1"})], operation_timeout=0)
-        # librdkafka hides REQUEST_TIMED_OUT from who does not wait, for the topic is on its way.
+        # With an operation timeout of 0, librdkafka hides REQUEST_TIMED_OUT, because the creation is in progress.
         made["not-waited-for"].result(15)
         with self.assertRaises(KafkaException) as refused:
             made["not-made"].result(15)
@@ -218,10 +218,10 @@ class Clients(unittest.TestCase):
             capture_output=True, text=True, check=True, timeout=30)
         self.assertEqual(read.stdout, "hello\n")
 
-    # What a client is told of its own mistakes
+    # Errors for invalid client requests
 
     def produced(self, topic, *messages, **settings):
-        """The errors of `messages`, each the keywords of one `produce`, in one batch."""
+        """Produces `messages` in one batch and returns their errors. Each holds the keyword arguments of `produce`."""
         from confluent_kafka import Producer
 
         producer = Producer({

@@ -1,8 +1,8 @@
-"""Every request and response that kafka-python knows, in every version, through both codecs.
+"""Compares Martlet's codec with kafka-python's for every version of every message that kafka-python supports.
 
-The bytes are those of Tests/WireMessagesTests/golden.txt, which the generated Swift reads and writes: so
-kafka-python, whose definitions come from Kafka, is asked whether it sees the same values in them, and
-whether it would have written the same bytes.
+The samples are the bytes in Tests/WireMessagesTests/golden.txt, which the generated Swift code reads and writes.
+kafka-python takes its message definitions from Kafka. It must decode the samples to the same values and encode those
+values to the same bytes.
 """
 
 import importlib
@@ -19,7 +19,7 @@ import kafka.protocol  # noqa: E402
 from kafka.protocol.api_message import ApiMessage  # noqa: E402
 from kafka.protocol.schemas import BaseField  # noqa: E402
 
-# Fields that kafka-python calls otherwise.
+# Fields that have a different name in kafka-python.
 RENAMED = {
     "TopicAuthorizedOperations": "authorized_operations",
     "ClusterAuthorizedOperations": "authorized_operations",
@@ -28,7 +28,7 @@ RENAMED = {
 
 
 def classes():
-    """kafka-python's message classes by Kafka's name."""
+    """Returns kafka-python's message classes, keyed by Kafka's message name."""
     for room in ["admin", "consumer", "metadata", "producer", "sasl"]:
         module = importlib.import_module(f"kafka.protocol.{room}")
         for found in pkgutil.walk_packages(getattr(module, "__path__", []), f"{module.__name__}."):
@@ -44,7 +44,7 @@ def classes():
 
 
 def plain(value):
-    """A value of kafka-python's as the independent codec has it."""
+    """Converts a kafka-python value to the representation of the independent codec."""
     if isinstance(value, memoryview):
         return bytes(value)
     if isinstance(value, uuid.UUID):
@@ -55,15 +55,15 @@ def plain(value):
 
 
 def bits(operations):
-    """A set of numbered bits, None for the highest alone, as a number."""
+    """Converts a set of bit positions to an integer. None means that only bit 31 is set."""
     return sum(1 << bit for bit in ({31} if operations is None else operations))
 
 
 class FieldByField:
-    """Compares a value of the independent codec with what another client made of its bytes."""
+    """A mixin that compares a value from the independent codec with another client's decoding of the same bytes."""
 
     def compare(self, message, fields, value, theirs, version, path):
-        """Every field of the version, by its name."""
+        """Compares every field that exists in `version`, matching fields by name."""
         for field in fields:
             if not independent_codec.within(version, field["versions"]):
                 continue
@@ -98,7 +98,7 @@ class Codec(FieldByField, unittest.TestCase):
                 continue
             with self.subTest(message=message["name"], version=version):
                 flexible = theirs.flexible_version_q(version)
-                # Not `decode`: that of ApiVersionsResponse looks for older answers first.
+                # Avoid `decode`, because ApiVersionsResponse overrides it to check for an older version first.
                 decode = theirs._struct.compiled_decode_from(
                     version, compact=flexible, tagged=flexible, data_class=theirs[None])
                 decoded, end = decode(memoryview(encoded), 0)

@@ -1,4 +1,4 @@
-"""Groups of the consumer protocol (KIP-848) with librdkafka, alone and mixed with members of the classic protocol."""
+"""Tests the consumer group protocol (KIP-848) with librdkafka, with and without classic members in the group."""
 
 import os
 import sys
@@ -50,7 +50,7 @@ class ConsumerProtocol(GroupCase):
                 return line.split()[1].lower()
         return None
 
-    # Alone
+    # Groups that use only the consumer protocol
 
     def share(self, **more):
         topic = self.filled()
@@ -151,7 +151,7 @@ class ConsumerProtocol(GroupCase):
         topic = self.filled()
         first = self.consumer(topic, topic)
         self.shared([first], 4)
-        # It is a member, and has nothing to read until the topic is there.
+        # The second consumer joins the group, but has no partitions until its topic exists.
         second = self.consumer(topic, topic + "-later")
         self.until(lambda: second.poll(0.05) is None and self.members(topic) == 2, "both are members")
         self.shared([first], 4)
@@ -173,7 +173,7 @@ class ConsumerProtocol(GroupCase):
         self.cluster.create_topic(topic + "_moreover", 2, 3)
         self.shared([consumer], 7)
         consumer.close()
-        # The client takes it, RE2 does not repeat as often.
+        # The client accepts this pattern, but it exceeds RE2's repetition limit.
         wrong = self.consumer(topic + "-wrong", "^a{1001}")
         errors = []
 
@@ -184,11 +184,11 @@ class ConsumerProtocol(GroupCase):
             return errors
 
         self.until(refused, "the pattern is refused")
-        # To this client it is fatal, and named in words only.
+        # librdkafka treats the error as fatal and identifies it only in the message text.
         self.assertIn("regular expression is not valid", errors[0])
         wrong.close()
 
-    # Mixed
+    # Groups with members of both protocols
 
     def test_a_group_moves_to_the_new_protocol_and_back_while_it_reads(self):
         topic = self.filled()

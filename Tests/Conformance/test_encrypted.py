@@ -1,4 +1,4 @@
-"""Foreign clients over TLS, with certificates and without."""
+"""Tests third-party clients over TLS, with and without client certificates."""
 
 import os
 import subprocess
@@ -13,7 +13,7 @@ from certificates import encrypt  # noqa: E402
 from cluster import Cluster, run  # noqa: E402
 
 PROGRAMS = os.path.join(HERE, "Programs", "java")
-# More than sockets hold.
+# The total size exceeds the socket buffers.
 SIZE, COUNT = 300_000, 40
 
 
@@ -54,7 +54,7 @@ class Encrypted(unittest.TestCase):
             read.append(message.value())
         self.assertEqual(read, [bytes([number]) * SIZE for number in range(COUNT)])
 
-        # Who has no certificate is refused, and told.
+        # The broker rejects a client without a certificate, and the client reports an error.
         errors = []
         nobody = Producer({"bootstrap.servers": self.cluster.bootstrap, **self.certificates.librdkafka(),
                            "error_cb": errors.append})
@@ -96,7 +96,7 @@ class Encrypted(unittest.TestCase):
         keys, trusted = self.certificates.stores("ann")
         stores = {
             "ssl_truststore_type": "JKS", "ssl_truststore_location": trusted, "ssl_truststore_password": "secret"}
-        # In the stores that Java's users have, and in PEM.
+        # Test PKCS12 and JKS stores first, then PEM files.
         ann = self.certificates.properties(
             "ann", ssl_keystore_type="PKCS12", ssl_keystore_location=keys, ssl_keystore_password="secret",
             ssl_key_password="secret", **stores)

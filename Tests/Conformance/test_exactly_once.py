@@ -1,5 +1,7 @@
-"""Consume, transform, produce with unmodified clients, while the brokers that coordinate them are killed and stopped: what
-each record became is read once."""
+"""Tests exactly-once consume-transform-produce loops of unmodified clients while coordinators are killed and paused.
+
+The copy of each input record must be read exactly once.
+"""
 
 import os
 import subprocess
@@ -18,12 +20,12 @@ from group_case import GroupCase  # noqa: E402
 from cluster import run  # noqa: E402
 
 SOURCE = "source"
-# Seconds after which a client that does not go on will not.
+# The time in seconds after which a client that makes no progress is considered stuck.
 NEVER = 60
 
 
 class Copier:
-    """A process that copies, and the next one when that has ended."""
+    """A supervisor that runs copier.py and restarts it when it exits."""
 
     def __init__(self, test, client):
         self.test, self.client, self.lives = test, client, 0
@@ -55,7 +57,7 @@ class Copier:
 
 
 class ExactlyOnce(GroupCase):
-    # All have one coordinator.
+    # With one partition per internal topic, all clients share the same coordinators.
     PROPERTIES = {
         **GroupCase.PROPERTIES, "transaction_state_log_num_partitions": 1, "offsets_topic_num_partitions": 1}
 
@@ -79,7 +81,10 @@ class ExactlyOnce(GroupCase):
         self.reader.assign([TopicPartition(client, n, 0) for client in CLIENTS for n in range(PARTITIONS)])
 
     def servers(self):
-        """All that are not frozen: kafka-python 3.0 begins with one of them by chance, and waits ten seconds for it."""
+        """Returns the bootstrap servers without the paused node.
+
+        kafka-python 3.0 picks a bootstrap server at random and would wait ten seconds for the paused one.
+        """
         return ",".join(f"127.0.0.1:{node.port}" for node in self.cluster.nodes.values() if node is not self.frozen)
 
     def end_writing(self):
@@ -87,7 +92,7 @@ class ExactlyOnce(GroupCase):
         self.writer.join(NEVER)
 
     def write(self):
-        """Writes on, and notes what was acknowledged."""
+        """Produces records until the test stops it, and stores the acknowledged values."""
         from confluent_kafka import Producer
 
         producer = Producer({
@@ -112,7 +117,7 @@ class ExactlyOnce(GroupCase):
             copier.look()
 
     def catch_up(self):
-        """Every client copies what is written by now; how many seconds that takes."""
+        """Waits until every client has copied all records written so far. Returns the elapsed seconds."""
         since = time.monotonic()
         count = len(self.written)
         self.until(lambda: len(self.written) > count + PARTITIONS or self.stopping.is_set(), "more is written")
@@ -126,7 +131,7 @@ class ExactlyOnce(GroupCase):
         return time.monotonic() - since
 
     def common_coordinator(self):
-        """The node that coordinates the transactions of all clients."""
+        """Returns the node that coordinates the transactions of all clients."""
         shown = run("transactions", "--bootstrap-server", self.cluster.bootstrap, "list").stdout
         return self.cluster.nodes[int(shown.splitlines()[1].split()[1])]
 

@@ -1,7 +1,6 @@
-"""Members of a group that join, leave, are killed and stopped, while brokers are killed.
+"""Tests consumer groups whose members join, leave, are killed and are paused while brokers are killed.
 
-What must hold, whatever happens: every record that was acknowledged is read by some member, and what the group has
-committed never goes back.
+Two invariants must hold: some member reads every acknowledged record, and the group's committed offsets never decrease.
 """
 
 import os
@@ -21,7 +20,7 @@ from cluster import BINARY, Cluster, run  # noqa: E402
 from group_member import HEARTBEAT  # noqa: E402
 
 PARTITIONS = 6
-# What has not happened after this many seconds does not happen.
+# The timeout of every wait, in seconds.
 NEVER = 60
 
 
@@ -38,7 +37,7 @@ def console_consumer(bootstrap, group, topic, protocol, session):
 
 
 class Member:
-    """A process that reads as a member, and what it has reported."""
+    """A consumer process in a group, and the file to which it reports the records that it has read."""
 
     def __init__(self, test, group, client, instance=None):
         self.path = os.path.join(test.directory, f"{group.name}-{client}-{time.monotonic_ns()}")
@@ -57,7 +56,7 @@ class Member:
         test.addCleanup(self.kill)
 
     def seen(self):
-        """Partitions and offsets of what it has read."""
+        """Returns the (partition, offset) pairs that the member has read."""
         with open(self.path) as file:
             lines = file.read().split("\n")[:-1]
         words = [line.replace("Partition:", "").replace("Offset:", "").split() for line in lines]
@@ -80,7 +79,7 @@ class Member:
 
 
 class Group:
-    """A group with its members, and what is known of its commits."""
+    """A consumer group, its members and the committed offsets observed so far."""
 
     def __init__(self, test, name, protocol):
         self.test, self.name, self.protocol = test, name, protocol
@@ -96,7 +95,7 @@ class Group:
         return set().union(*(member.seen() for member in self.members))
 
     def watch_commits(self):
-        """Committed offsets never go back. While no coordinator answers there are none to be seen."""
+        """Records any committed offset that has decreased. Sees no offsets while the coordinator is unavailable."""
         for line in self.describe("--offsets", "--timeout", "3000").splitlines():
             words = line.split()
             if not line.startswith(self.name) or not words[3].isdigit():
@@ -112,28 +111,28 @@ class Group:
                    "--group", self.name, *options, check=False).stdout
 
     def coordinator(self):
-        """The node that coordinates the group."""
+        """Returns the node that coordinates the group."""
         shown = self.describe("--state")
         return self.test.cluster.nodes[int(shown.split("(")[2].split(")")[0])]
 
     def state(self):
-        """The state that the listing of groups shows."""
+        """Returns the group's state as `consumer-groups --list` prints it."""
         shown = run("consumer-groups", "--bootstrap-server", self.test.cluster.bootstrap, "--list",
                     "--state", check=False).stdout
         states = [line.split() for line in shown.splitlines() if line.startswith(self.name)]
         return states[0][1] if states else None
 
     def owners(self):
-        """The member id and the partitions of each instance."""
+        """Returns the member id and the partitions of each static member, keyed by instance id."""
         rows = [line.split() for line in self.describe("--members", "--verbose").splitlines()
                 if line.startswith(self.name)]
         return {row[2]: (row[1], row[-1]) for row in rows}
 
 
 class GroupFaultCase(unittest.TestCase):
-    """A cluster, somebody who writes, and a group of each protocol."""
+    """A base class that provides a cluster, a background producer and one group for each group protocol."""
 
-    # Milliseconds without a heartbeat after which a member is taken for dead.
+    # The session timeout of the members, in milliseconds.
     SESSION = 3000
 
     def setUp(self):
@@ -162,7 +161,7 @@ class GroupFaultCase(unittest.TestCase):
         self.writer.join(NEVER)
 
     def write(self):
-        """Writes on, and notes the offsets of each partition that were acknowledged."""
+        """Produces records until the test stops it, and stores the acknowledged offsets of each partition."""
         from confluent_kafka import Producer
 
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "acks": "all"})
@@ -184,14 +183,14 @@ class GroupFaultCase(unittest.TestCase):
         deadline = time.monotonic() + NEVER
         while not condition():
             if time.monotonic() > deadline:
-                # Of a group that rebalances only the list of members tells whom it waits for.
+                # During a rebalance, only the member list shows which member the group is waiting for.
                 told = (group.describe(*view) for group in self.groups for view in ((), ("--members",), ("--history",)))
                 self.fail(f"{what} {missing()}\n" + "".join(told))
             for group in self.groups:
                 group.watch_commits()
 
     def catch_up(self):
-        """Each group reads what is acknowledged from now on; how many seconds that takes."""
+        """Waits until each group has read newly acknowledged records in all partitions. Returns the elapsed seconds."""
         since = time.monotonic()
         before = {partition: len(self.written.get(partition, [])) for partition in range(PARTITIONS)}
         self.until(lambda: all(len(self.written.get(p, [])) > n for p, n in before.items()),
@@ -213,7 +212,7 @@ class GroupFaultCase(unittest.TestCase):
 
 class GroupFaults(GroupFaultCase):
     def test_members_and_brokers_are_killed(self):
-        """One fault after the other; after each both groups must read on."""
+        """Injects one fault at a time. Both groups must resume consuming after each fault."""
         classic, consumer = self.groups
         java = [] if java_client.lack() else ["java"]
         for client in ("librdkafka", "kafka-python", "aiokafka", "martlet", *java):
@@ -245,7 +244,7 @@ class GroupFaults(GroupFaultCase):
 
 
 class StaticMembers(GroupFaultCase):
-    # Longer than any process here is away.
+    # The session timeout is longer than any outage in this test.
     SESSION = 45000
 
     def test_static_members_outlive_the_whole_cluster(self):
@@ -261,7 +260,7 @@ class StaticMembers(GroupFaultCase):
         self.catch_up()
         after = [group.owners() for group in self.groups]
         self.assertEqual(after, before, "".join(group.describe("--history") for group in self.groups))
-        # A process is replaced by another that is the same instance: it goes on with what that had.
+        # A new process with the same instance id replaces a killed member and takes over its partitions.
         classic = self.groups[0]
         classic.members[0].kill()
         classic.join("librdkafka", "one")

@@ -1,5 +1,7 @@
-"""Members of groups are given the partitions of their own rack (KIP-881, 1101), by librdkafka, by the own client, and by the
-broker, and follow replicas that change their racks."""
+"""Tests rack-aware assignment (KIP-881, KIP-1101) by librdkafka, by Martlet's client and by the broker.
+
+Each member must receive the partitions in its rack, also after replicas move to other racks.
+"""
 
 import json
 import os
@@ -20,7 +22,7 @@ PLACES = [1, 2, 3, 1, 2, 3]
 
 
 class OwnMember:
-    """The own client as a process, and what it owns by its own word."""
+    """A `verifiable-consumer` process, and the partitions that it reports as assigned."""
 
     def __init__(self, case, group, topic, rack, *more):
         self.owned = set()
@@ -59,14 +61,14 @@ class GroupRacks(GroupCase):
         cls.cluster.start()
 
     def placed(self):
-        """A topic with a partition in each rack, twice over."""
+        """Creates a topic with two partitions in each rack and returns its name."""
         name = self.id().split(".")[-1].replace("test_", "")
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--create", "--topic", name,
             "--replica-assignment", ",".join(map(str, PLACES)))
         return name
 
     def exchange(self, topic):
-        """Partitions 0 and 1 change places."""
+        """Swaps the brokers of partitions 0 and 1."""
         with tempfile.NamedTemporaryFile("w", suffix=".json") as plan:
             json.dump({"version": 1, "partitions": [
                 {"topic": topic, "partition": partition, "replicas": [PLACES[1 - partition]]} for partition in (0, 1)]}, plan)

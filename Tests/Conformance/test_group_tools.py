@@ -1,4 +1,4 @@
-"""`consumer-groups` on groups of librdkafka: what the tool sets and removes, the client sees."""
+"""Tests `consumer-groups` on librdkafka groups. The client must observe the changes that the tool makes."""
 
 import os
 import sys
@@ -10,14 +10,14 @@ sys.path.insert(0, os.path.dirname(__file__))
 from group_case import GroupCase  # noqa: E402
 from cluster import run  # noqa: E402
 
-# A record a second from then on, ten in each of two partitions.
+# The timestamp of the first record. Each of the two partitions gets ten records, one second apart.
 MIDNIGHT = 1_767_225_600_000
 COUNT = 10
 
 
 class GroupTools(GroupCase):
     def timed(self):
-        """A topic whose records were made at known times."""
+        """Creates a topic whose records have known timestamps and returns its name."""
         from confluent_kafka import Producer
 
         name = self.id().split(".")[-1].replace("test_", "")
@@ -26,7 +26,7 @@ class GroupTools(GroupCase):
         for n in range(COUNT):
             for partition in range(2):
                 producer.produce(name, b"v", partition=partition, timestamp=MIDNIGHT + n * 1000)
-            # Each is a batch of its own.
+            # Flush so that each record is in its own batch.
             self.assertEqual(producer.flush(30), 0)
         return name
 
@@ -49,7 +49,7 @@ class GroupTools(GroupCase):
         def reset(*method, scope=topic, more=("--execute",)):
             return self.tool("--reset-offsets", "--group", topic, "--topic", scope, *method, *more).stdout
 
-        # Without --execute it only says what it would do.
+        # Without --execute, the tool only prints the planned offsets.
         told = reset("--to-latest", more=())
         self.assertIn(topic, told)
         self.assertEqual(self.offsets(topic, topic), [-1, -1])
@@ -65,7 +65,7 @@ class GroupTools(GroupCase):
                 (["--by-duration", "P36500D"], [0, 0])):
             reset(*method)
             self.assertEqual(self.offsets(topic, topic), wanted, method)
-        # One partition alone, and what a file says.
+        # Reset a single partition, then reset from an exported file.
         reset("--to-offset", "7", scope=f"{topic}:1")
         self.assertEqual(self.offsets(topic, topic), [0, 7])
         exported = reset("--to-current", more=("--export",))
@@ -86,14 +86,14 @@ class GroupTools(GroupCase):
             done = self.tool("--group", topic, *action, check=False)
             self.assertNotEqual(done.returncode, 0, action)
         self.assertEqual(self.offsets(topic, topic), [COUNT, COUNT])
-        # A static member stays when its process goes; an operator takes it out by its name.
+        # A static member stays in the group after its consumer closes. An operator removes it by instance id.
         member.close()
         self.assertIn("one", self.tool("--describe", "--members", "--group", topic).stdout)
         said = self.tool("--remove-members", "--group", topic, "--instance", "one").stdout
         self.assertIn("Removed", said)
         self.tool("--delete-offsets", "--group", topic, "--topic", f"{topic}:0")
         self.assertEqual(self.offsets(topic, topic), [-1, COUNT])
-        # A comma is part of a name.
+        # A comma is part of the group id, not a separator.
         self.assertEqual(self.tool("--delete", "--group", f"{topic},{topic}", check=False).returncode, 1)
         self.assertIn(topic, self.tool("--list").stdout.split())
         self.tool("--delete", "--group", topic)
@@ -128,7 +128,7 @@ class GroupTools(GroupCase):
     def test_patterns_are_judged_as_the_broker_does(self):
         said = self.tool("--validate-regex", "orders-[0-9]+").stdout
         self.assertEqual(said.strip(), "The regular expression `orders-[0-9]+` is valid.")
-        # What RE2 does not have, and what nobody has.
+        # RE2 does not support lookahead. The second pattern is invalid in every regex syntax.
         for pattern in ("(?=a)b", "(a"):
             done = self.tool("--validate-regex", pattern, check=False)
             self.assertNotEqual(done.returncode, 0, pattern)

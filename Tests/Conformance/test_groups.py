@@ -1,4 +1,4 @@
-"""Consumer groups of unmodified clients, on one running cluster."""
+"""Tests consumer groups of unmodified clients on one running cluster."""
 
 import asyncio
 import os
@@ -19,7 +19,7 @@ from wire import Connection, Question  # noqa: E402
 class Groups(GroupCase):
     PROPERTIES = {**GroupCase.PROPERTIES, "offsets_retention_check_interval_ms": 500}
 
-    # librdkafka, both ways to share out
+    # librdkafka, with eager and cooperative rebalancing
 
     def share(self, strategy):
         topic = self.filled()
@@ -138,7 +138,7 @@ class Groups(GroupCase):
         listed = admin.list_consumer_groups().result().valid
         self.assertNotIn(topic, [g.group_id for g in listed])
 
-    # Others
+    # Other clients
 
     def test_kafka_python_shares_and_goes_on(self):
         from kafka import KafkaConsumer
@@ -223,7 +223,7 @@ class Groups(GroupCase):
         topic = self.filled(1)
         node = self.cluster.nodes[self.coordinator(topic)]
         def commits(group, kept):
-            """Version 2 says for how long the offset is to be kept, in milliseconds."""
+            """Commits with OffsetCommit v2, which carries a retention time. `kept` is that time in milliseconds."""
             body = struct.pack(">hhih4s", 8, 2, 1, 4, b"test") + self.string(group)
             body += struct.pack(">i", -1) + self.string("") + struct.pack(">q", kept)
             body += struct.pack(">i", 1) + self.string(topic) + struct.pack(">iiq", 1, 0, 7)
@@ -248,7 +248,7 @@ class Groups(GroupCase):
         self.until(lambda: offset(topic) < 0, "the offset expires")
         node.kill()
         try:
-            # The next coordinator reads of its end, and has not forgotten the other.
+            # The new coordinator loads the expired offset's tombstone and still has the other group's offset.
             self.assertLess(offset(topic), 0)
             self.assertEqual(offset(topic + "-kept"), 7)
         finally:
@@ -269,14 +269,15 @@ class Groups(GroupCase):
         def ask(request, response, version):
             return connection.call(Question(type(request), response, lambda _: request, None), version)
 
-        # KIP-699: one answer for each key.
+        # KIP-699: the response has one entry for each key.
         found = ask(
             metadata.FindCoordinatorRequest(key_type=0, coordinator_keys=groups),
             metadata.FindCoordinatorResponse, 4).coordinators
         self.assertEqual([each.key for each in found], groups)
         nodes = {each.key: each.node_id for each in found}
         self.assertEqual(nodes, {group: self.coordinator(group) for group in groups})
-        # KIP-709: one for each group, whether it has offsets or not; who coordinates another says so.
+        # KIP-709: the response has one entry for each group, with or without offsets. The entry has the error
+        # NOT_COORDINATOR if another broker coordinates the group.
         wanted = consumer.OffsetFetchRequest.OffsetFetchRequestGroup
         topics = [wanted.OffsetFetchRequestTopics(name=topic, partition_indexes=[0, 1])]
         for node in self.cluster.nodes.values():
@@ -299,7 +300,7 @@ class Groups(GroupCase):
     # Bad input
 
     def ask(self, group, key, version, body, flexible=False):
-        """What the group's coordinator answers, behind the header."""
+        """Sends a request to the group's coordinator and returns the response body."""
         header = struct.pack(">hhih4s", key, version, 1, 4, b"test") + (b"\0" if flexible else b"")
         with socket.create_connection(
                 ("127.0.0.1", self.cluster.nodes[self.coordinator(group)].port), 10) as connection:
@@ -308,7 +309,7 @@ class Groups(GroupCase):
         return answer[9 if flexible else 8:]
 
     def join(self, group, assignor, session=10000):
-        """The error of a JoinGroup, v1, of a stranger."""
+        """Sends JoinGroup v1 as a new member and returns the error code."""
         body = self.string(group) + struct.pack(">ii", session, 10000) + self.string("")
         body += self.string("consumer") + struct.pack(">i", 1) + self.string(assignor)
         return struct.unpack(">h", self.ask(group, 11, 1, body + struct.pack(">i", 0))[:2])[0]
@@ -318,13 +319,13 @@ class Groups(GroupCase):
         return struct.unpack(">h", self.ask(group, 12, 0, body)[:2])[0]
 
     def commit(self, group, topic, metadata, generation=-1, member=""):
-        """The error of an OffsetCommit, v2."""
+        """Sends OffsetCommit v2 and returns the error code."""
         body = self.string(group) + struct.pack(">i", generation) + self.string(member)
         body += struct.pack(">qi", -1, 1) + self.string(topic) + struct.pack(">iiq", 1, 0, 5)
         return struct.unpack(">h", self.ask(group, 8, 2, body + self.string(metadata))[-2:])[0]
 
     def consumer_heartbeat(self, group, epoch, assignor):
-        """The error of a ConsumerGroupHeartbeat, v1."""
+        """Sends ConsumerGroupHeartbeat v1 and returns the error code."""
         def compact(text):
             return bytes([len(text) + 1]) + text.encode()
 
@@ -351,7 +352,7 @@ class Groups(GroupCase):
         known = members[0].memberid()
         self.assertEqual(self.heartbeat(topic, 10_000, known), 22)
         self.assertEqual(self.commit(topic, topic, "m", 0, known), 22)
-        # Nobody may commit for a group that has members without being one.
+        # A non-member cannot commit offsets for a group that has members.
         self.assertEqual(self.commit(topic, topic, "m"), 25)
         # OFFSET_METADATA_TOO_LARGE
         self.until(lambda: self.commit(topic + "-simple", topic, "m") == 0, "a group without members")
@@ -359,7 +360,7 @@ class Groups(GroupCase):
         # INCONSISTENT_GROUP_PROTOCOL, INVALID_SESSION_TIMEOUT
         self.assertEqual(self.join(topic, "nobody-shares-this"), 23)
         self.assertEqual(self.join(topic, "range", session=1), 26)
-        # UNSUPPORTED_ASSIGNOR; a consumer that says more of a group than there is: GROUP_ID_NOT_FOUND
+        # UNSUPPORTED_ASSIGNOR, then GROUP_ID_NOT_FOUND for a nonzero member epoch without a consumer group
         self.assertEqual(self.consumer_heartbeat(topic + "-simple", 0, "mine"), 112)
         self.assertEqual(self.consumer_heartbeat(topic + "-simple", 7, "uniform"), 69)
         self.assertEqual(parts(), before)
@@ -369,11 +370,14 @@ class Groups(GroupCase):
 
 
 class StalledCoordinator(GroupCase):
-    # Long enough that nobody takes its place.
+    # The session timeout is long enough that the paused coordinator is not replaced.
     PROPERTIES = {**GroupCase.PROPERTIES, "broker_session_timeout_ms": 30_000}
 
     def test_what_it_was_asked_before_it_stood_still_is_answered(self):
-        """Its lease has lapsed when it goes on. librdkafka tells its user of any error that it could answer."""
+        """A coordinator that resumes with an expired lease must not fail the request.
+
+        librdkafka would report any error in the response to the application.
+        """
         import kafka.protocol.consumer as consumer
 
         groups = [f"group-{n}" for n in range(40)]
@@ -387,12 +391,12 @@ class StalledCoordinator(GroupCase):
             consumer.OffsetFetchRequest, consumer.OffsetFetchResponse,
             lambda _: consumer.OffsetFetchRequest(
                 groups=[wanted(group_id=group, topics=None)], require_stable=False), None)
-        # The node that named the coordinator may have heard of it before the coordinator itself.
+        # The node that handled FindCoordinator may have received the metadata before the coordinator did.
         self.until(lambda: connection.call(question, 8).groups[0].error_code == 0, "the coordinator serves")
         node.pause()
         try:
             connection.send(question, 8)
-            # Longer than any lease.
+            # Pause for longer than any lease lasts.
             time.sleep(3)
         finally:
             node.resume()

@@ -1,4 +1,4 @@
-"""Kafka's own client, and its own classes as an oracle of what Martlet writes."""
+"""Tests Kafka's Java client, and uses Kafka's classes as an oracle for the bytes that Martlet writes."""
 
 import glob
 import json
@@ -37,7 +37,7 @@ def oracle(*arguments, **more):
 
 
 def in_hex(value):
-    """A value of the independent codec as the oracle tells it."""
+    """Converts a value from the independent codec to the oracle's format, which prints strings and bytes in hex."""
     if isinstance(value, list):
         return [in_hex(element) for element in value]
     if isinstance(value, str):
@@ -73,7 +73,7 @@ class Java(Programs, unittest.TestCase):
         self.play("Administration", "unserved", self.cluster.bootstrap, "refused-by-java")
 
     def test_reads_segments_in_every_codec(self):
-        # As the producer has packed them, and as the broker packs them again.
+        # Cover batches as the producer compressed them and batches that the broker recompressed.
         kept = {self.topic(1, f"-{codec}", compression_type=codec): codec
                 for codec in ["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"]}
         self.play("Codecs", self.cluster.bootstrap, *kept)
@@ -89,14 +89,14 @@ class Java(Programs, unittest.TestCase):
         said = run("broker-api-versions", "--bootstrap-server", self.cluster.bootstrap).stdout
         for name, key, first, last in set(re.findall(r"(\w+)\((\d+)\): (\d+) to (\d+)", said)):
             with self.subTest(api=name):
-                # Kafka tells of Produce from 0 too, for old librdkafka.
+                # Kafka also advertises Produce from version 0, for old librdkafka releases.
                 lowest = "0" if name == "Produce" else known[key][1]
                 self.assertEqual([name, first, last], [known[key][0], lowest, known[key][2]])
                 self.assertIn("BROKER", known[key][3])
 
 
 class Messages(FieldByField, unittest.TestCase):
-    """Every message that the client has, in every version, as test_codec.py has it of kafka-python."""
+    """Checks every version of every message in the Java client, as test_codec.py does for kafka-python."""
 
     def found(self, theirs, name):
         lowered = name[0].lower() + name[1:]
@@ -122,7 +122,7 @@ class Messages(FieldByField, unittest.TestCase):
                 self.assertEqual((left, written), ("0", encoded.hex()))
                 self.compare(message, message["fields"], value, json.loads(theirs), version, message["name"])
                 compared += 1
-        # All of Kafka 4.3's requests and responses, and what its client has beside them.
+        # The count covers all requests and responses of Kafka 4.3, and the other messages in its client.
         self.assertGreater(compared, 600)
 
 

@@ -1,4 +1,4 @@
-"""What becomes of records: deleted on request, by age, by size, or never."""
+"""Tests DeleteRecords, retention by time and size, compaction and topic-level compression."""
 
 import os
 import random
@@ -17,7 +17,7 @@ MIB = 1 << 20
 
 
 def bomb(size):
-    """A gzip batch of one record whose value is so many zeros."""
+    """Returns a gzip batch with one record whose value is `size` zero bytes."""
     def varint(number):
         number <<= 1
         out = b""
@@ -85,7 +85,7 @@ class LogLife(unittest.TestCase):
             consumer.close()
 
     def read(self, topic, start=0):
-        """All records from `start` on, or the error met there."""
+        """Returns all records from offset `start`, or the error that the consumer receives."""
         from confluent_kafka import Consumer, KafkaError, TopicPartition
 
         consumer = Consumer({
@@ -136,12 +136,12 @@ class LogLife(unittest.TestCase):
                          [b"v%d" % n for n in range(40, 100)])
         error = self.read(topic, 39)
         self.assertEqual(error.code(), KafkaError._AUTO_OFFSET_RESET)
-        # A lower offset changes nothing, one above the end is refused, -1 means all.
+        # A lower offset has no effect, an offset beyond the log end is rejected, and -1 deletes all records.
         self.assertEqual(delete(10).result(20).low_watermark, 40)
         self.assertEqual(delete(101).exception(20).args[0].code(), KafkaError.OFFSET_OUT_OF_RANGE)
         self.assertEqual(delete(-1).result(20).low_watermark, 100)
         self.assertEqual(self.read(topic, 100), [])
-        # Whoever leads next begins there too.
+        # The next leader has the same log start offset.
         leader = self.cluster.leader(topic, 0)
         self.cluster.nodes[leader].kill()
         try:
@@ -191,10 +191,10 @@ class LogLife(unittest.TestCase):
         self.wait_for(lambda: self.offsets(topic)[0] > 0)
         low, high = self.offsets(topic)
         self.assertEqual(high, 120)
-        # At least the limit is kept.
+        # The log retains at least retention.bytes.
         self.assertGreaterEqual((high - low) * 50_000, 2 * MIB)
         self.assertEqual(len(self.read(topic, low)), high - low)
-        # The files are gone on every replica.
+        # Every replica deletes the segment files.
         for number in self.cluster.nodes:
             first = self.replica_file(number, topic, "0" * 20 + ".log")
             self.wait_for(lambda: not os.path.exists(first))
@@ -222,7 +222,7 @@ class LogLife(unittest.TestCase):
             values = [b"%s-%d" % (codec.encode(), turn)] * len(keys)
             self.write(topic, values, keys, **{"compression.type": codec})
             expected.update(zip(keys, values))
-            time.sleep(0.06)  # Longer than segment.ms by the records' own clock.
+            time.sleep(0.06)  # Advance the record timestamps by more than segment.ms.
         self.write(topic, [b"end"], [b"end"])
         expected[b"end"] = b"end"
 
@@ -232,14 +232,14 @@ class LogLife(unittest.TestCase):
             self.assertEqual(last, expected)
             offsets = [offset for offset, _, _ in found]
             self.assertEqual(offsets, sorted(offsets))
-            # At most what is still in the last segments is there twice.
+            # Only keys in the last segments can still have duplicates.
             return len(found) < len(expected) + 55
 
         self.wait_for(is_compacted, 60)
-        # Every replica has done it, not only the leader.
+        # Every replica compacts its log, not only the leader.
         for number, node in self.cluster.nodes.items():
             self.wait_for(lambda: f"logCompacted partition={topic}-0" in node.tail(10_000))
-        # A killed node has it all when it is back, and so has a new leader.
+        # After the leader is killed, the new leader has the latest value of every key.
         leader = self.cluster.leader(topic, 0)
         self.cluster.nodes[leader].kill()
         self.wait_for(lambda: self.cluster.leader(topic, 0) not in (None, leader))
@@ -256,7 +256,7 @@ class LogLife(unittest.TestCase):
         turn = 0
 
         def is_gone():
-            # A segment is compacted when the next has begun, and again when there is more to compact.
+            # Keep writing: the cleaner compacts a segment after it rolls, and again only when there is new data.
             nonlocal turn
             turn += 1
             self.write(topic, [b"%d" % turn], [b"clock"])
@@ -311,7 +311,7 @@ class LogLife(unittest.TestCase):
             self.assertLess(sizes[1], sizes[0] * 0.95, f"{codec}: {sizes}")
 
     def test_bombs_are_refused_within_bounds(self):
-        """A small batch that unpacks to 900 MiB: an error, and no memory to speak of."""
+        """A small batch that decompresses to 900 MiB is rejected, and the broker's memory use stays bounded."""
         topics = {
             "bomb": self.topic(), "bomb-repacked": "bomb-repacked", "bomb-compacted": "bomb-compacted"}
         self.cluster.create_topic("bomb-repacked", 1, 3, compression_type="zstd")
@@ -324,7 +324,7 @@ class LogLife(unittest.TestCase):
                 self.assertNotEqual(produce_raw(node.port, topic, batch), 0)
             with open(f"/proc/{node.process.pid}/status") as file:
                 peak = next(int(line.split()[1]) for line in file if line.startswith("VmHWM"))
-            # A batch may unpack to 256 MiB, in a block that doubles.
+            # A batch may decompress to 256 MiB, in a buffer that grows by doubling.
             self.assertLess(peak, 800 << 10, f"{peak >> 10} MiB at its peak")
             self.write(topic, [b"alive"], [b"key"])
 

@@ -1,7 +1,7 @@
-"""Programs in Go and C, on Debian's packages of the clients, against one running cluster.
+"""Tests Go and C programs, built with Debian's client packages, against one running cluster.
 
-Each is built once from Programs/ and asked to write, to read, to make topics, and to go on writing while the
-leader of its partitions is killed.
+Each program is built once from Programs/. It produces, consumes, creates topics, and keeps producing while the
+partition leader is killed.
 """
 
 import collections
@@ -18,12 +18,12 @@ sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
 from cluster import Cluster  # noqa: E402
 
 GO_PATH = "/usr/share/gocode"
-# What Sarama 1.22 may be told it speaks to; each changes the requests that it sends.
+# The broker versions that Sarama 1.22 can be configured for. Each one changes the requests that Sarama sends.
 SARAMA_VERSIONS = ["0.11.0.0", "1.0.0", "1.1.0", "2.0.0", "2.1.0", "2.2.0"]
 
 
 def has_go(package):
-    """A reason to skip, None if the program can be built."""
+    """Returns a reason to skip the tests, or None if the program can be built."""
     if shutil.which("go") is None:
         return "Go is not installed"
     if not os.path.isdir(os.path.join(GO_PATH, "src", package)):
@@ -32,7 +32,7 @@ def has_go(package):
 
 
 class Programs:
-    """The tests of one program; a subclass says how it is built."""
+    """A mixin with the tests for one program. A subclass defines how to build the program."""
 
     environment = {}
 
@@ -52,7 +52,7 @@ class Programs:
 
     @classmethod
     def build_go(cls, folder):
-        # Go of the distribution, its sources, nothing from the network.
+        # Build offline, with the distribution's Go toolchain and source packages.
         environment = dict(
             os.environ, GOPATH=GO_PATH, GO111MODULE="off", GOFLAGS="",
             GOCACHE=os.path.join(cls.directory, "cache"))
@@ -66,9 +66,9 @@ class Programs:
             stdout=subprocess.PIPE, stderr=subprocess.PIPE,
             env={**os.environ, **self.environment, **environment})
 
-    # A machine ten times slower than usual takes 17 ms for a record that is written alone.
+    # The timeout allows for a machine ten times slower than usual, where each unbatched record takes 17 ms.
     def ended(self, process, timeout=240):
-        """What a program has written, if it ended well."""
+        """Waits for the program to exit, asserts that it succeeded, and returns its output lines."""
         try:
             output, errors = process.communicate(timeout=timeout)
         except subprocess.TimeoutExpired:
@@ -83,7 +83,7 @@ class Programs:
         return name
 
     def compare(self, written, read, count):
-        """What was acknowledged stands where it was said to, once, and nothing else does."""
+        """Asserts that each acknowledged record was read once at its acknowledged offset, and no other record was."""
         self.assertEqual(len(written), count)
         values = collections.Counter(line.split()[2] for line in read)
         self.assertEqual(values, collections.Counter(f"value-{n}" for n in range(count)))

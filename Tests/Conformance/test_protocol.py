@@ -1,4 +1,4 @@
-"""What the broker answers to single requests, spoken through kafka-python's message schemas."""
+"""Tests the broker's responses to individual requests, which are encoded with kafka-python's message schemas."""
 
 import os
 import struct
@@ -45,14 +45,14 @@ class Protocol(unittest.TestCase):
     def topic(self, partitions=1, **configs):
         name = self.id().split(".")[-1].replace("test_", "")
         self.cluster.create_topic(name, partitions, 3, **configs)
-        # The controller has answered; each broker hears of the topic a little later.
+        # Each broker receives the topic's metadata shortly after the controller has responded.
         for number in self.cluster.nodes:
             connection = self.connect(number)
             self.eventually(lambda: self.is_led(name, partitions, connection))
         return name
 
     def is_led(self, topic, partitions, connection):
-        """Whether the node at the other end knows a leader of every partition."""
+        """Returns True if the connected node knows a leader for every partition."""
         described = self.described(topic, connection)
         return (len(described.partitions) == partitions
                 and all(part.leader_id >= 0 for part in described.partitions))
@@ -62,11 +62,11 @@ class Protocol(unittest.TestCase):
         for number in range(count):
             more = {} if timestamp is None else {"timestamp": timestamp(number)}
             producer.produce(topic, b"x" * size, partition=partition, **more)
-            # Each record is a batch of its own.
+            # Flush so that each record is in its own batch.
             self.assertEqual(producer.flush(10), 0)
 
     def described(self, topic, connection=None):
-        """The topic as Metadata tells it."""
+        """Returns the topic's entry in a Metadata response."""
         request = metadata.MetadataRequest(
             topics=[metadata.MetadataRequest.MetadataRequestTopic(name=topic, topic_id=NO_TOPIC)],
             allow_auto_topic_creation=False)
@@ -74,8 +74,10 @@ class Protocol(unittest.TestCase):
         return answer.topics[0]
 
     def leader(self, topic, partition=0):
-        """The partition's leader and its epoch. The node that is asked may hear of a new topic a little later
-        than the one that made it."""
+        """Returns the partition's leader and leader epoch.
+
+        Retries, because the queried node may receive a new topic's metadata later than the node that created it.
+        """
         def led():
             return next(
                 (part for part in self.described(topic).partitions
@@ -85,7 +87,7 @@ class Protocol(unittest.TestCase):
         return found.leader_id, found.leader_epoch
 
     def down(self, number):
-        """Stops a node in an orderly way until the test is over."""
+        """Shuts a node down cleanly and restarts it at the end of the test."""
         node = self.cluster.nodes[number]
         self.assertEqual(node.terminate(), 0)
         self.addCleanup(node.wait_ready)
@@ -101,7 +103,7 @@ class Protocol(unittest.TestCase):
     # Produce
 
     def produce(self, connection, topic, acks, value=b"v", version=8, producer=None):
-        """`producer`: id and first sequence of an idempotent producer."""
+        """Produces one record. `producer` is the producer id and base sequence of an idempotent producer."""
         builder = MemoryRecordsBuilder(magic=2, compression_type=0, batch_size=1 << 20)
         if producer:
             builder.set_producer_state(producer[0], 0, producer[1], False)
@@ -132,7 +134,7 @@ class Protocol(unittest.TestCase):
         self.assertEqual(
             self.produce(connection, topic, -1)[1].error_code, NOT_ENOUGH_REPLICAS)
         self.assertEqual(self.produce(connection, topic, 1)[1].error_code, NONE)
-        # Nothing answers acks=0: the next answer is that of the next request.
+        # An acks=0 request has no response, so the next response belongs to the next request.
         self.produce(connection, topic, 0)
         self.assertEqual(self.offsets(connection, topic, -1).error_code, NONE)
 
@@ -168,18 +170,20 @@ class Protocol(unittest.TestCase):
         self.cluster.create_topic(topic, 1, 3)
         leader = self.leader(topic)[0]
         connection = connections[leader]
-        # What was sent behind it arrives when the topic is there: up to four batches. The fifth is told of the gap.
+        # The second batch arrives after the topic exists. The broker repeats the retriable error for up to four
+        # batches, and returns OUT_OF_ORDER_SEQUENCE_NUMBER for the fifth.
         self.assertEqual(self.eventually(
             lambda: (code := sent(connection, 7_001, 1)) not in (UNKNOWN_TOPIC, NOT_LEADER) and code),
             OUT_OF_ORDER_SEQUENCE)
         self.assertEqual([sent(connection, 7_001, n) for n in (0, 1, 0, 2)], [NONE] * 4)
-        # One that comes by another connection may have lost its records to retention.
+        # On another connection, an unknown producer may start at any sequence, because retention may have deleted its
+        # earlier records.
         self.assertEqual(sent(self.connect(leader), 7_002, 5), NONE)
         end = self.offsets(connection, topic, -1).offset
         self.assertEqual(end, 4)
 
     def test_what_was_sent_behind_a_batch_that_is_refused_for_a_moment_is_refused_alike(self):
-        """Told of a gap, librdkafka would write twice what other leaders could not acknowledge."""
+        """After a sequence error, librdkafka would duplicate records that other leaders could not acknowledge."""
         topic = self.topic(min_insync_replicas=3)
         leader, _ = self.leader(topic)
         connection = self.connect(leader)
@@ -193,7 +197,7 @@ class Protocol(unittest.TestCase):
         self.assertEqual(sent(1), NOT_ENOUGH_REPLICAS)
         run("configs", "--bootstrap-server", f"127.0.0.1:{self.cluster.port(leader)}", "--alter",
             "--entity-type", "topics", "--entity-name", topic, "--add-config", "min.insync.replicas=2")
-        # Without numbers it is taken as soon as the leader knows of the setting.
+        # A batch without a sequence number succeeds as soon as the leader has applied the new setting.
         self.eventually(lambda: self.produce(connection, topic, -1)[1].error_code == NONE)
         self.assertEqual([sent(n) for n in (2, 3, 1, 2, 3)], [NOT_ENOUGH_REPLICAS] * 2 + [NONE] * 3)
         self.assertEqual(sent(5), OUT_OF_ORDER_SEQUENCE)
@@ -205,7 +209,7 @@ class Protocol(unittest.TestCase):
         return self.call(connection, request, consumer.FetchResponse, version)
 
     def fetching(self, topic, partitions, session=(0, -1), forget=(), **more):
-        """`partitions`: number to the fields that are not as usual."""
+        """Builds a Fetch request. `partitions` maps each partition to the fields that override the defaults."""
         parts = consumer.FetchRequest.FetchTopic.FetchPartition
         asked = [
             parts(**{
@@ -231,7 +235,7 @@ class Protocol(unittest.TestCase):
 
     def test_a_fetch_keeps_to_its_limit_over_all_partitions(self):
         topic = self.topic(3)
-        # One node leads all, so that one request asks for all.
+        # One request fetches all partitions that have the same leader as partition 0.
         leaders = [self.leader(topic, number)[0] for number in range(3)]
         for number in range(3):
             for _ in range(4):
@@ -242,7 +246,7 @@ class Protocol(unittest.TestCase):
             answer = self.fetch(
                 connection, topic, {number: {} for number in led}, max_bytes=limit)
             sizes = {n: len(part.records or b"") for n, part in self.parts(answer).items()}
-            # The first batch is whole even if it is larger than the limit (KIP-74).
+            # The first batch is returned in full even if it exceeds the limit (KIP-74).
             self.assertGreater(sum(sizes.values()), 1000, sizes)
             self.assertLessEqual(sum(sizes.values()), most, sizes)
 
@@ -268,9 +272,9 @@ class Protocol(unittest.TestCase):
         self.assertNotEqual(answer.session_id, 0)
         sizes = [len(self.parts(answer)[n].records or b"") for n in range(3)]
         self.assertGreater(sizes[0], 1000)
-        # Not a piece of a batch: a consumer in Java or Python fails for that.
+        # The response must not contain a partial batch, which makes Java and Python consumers fail.
         self.assertEqual(sizes[1:], [0, 0])
-        # What was served goes to the end of the row, so that each partition has its turn.
+        # A partition that returned data moves to the end of the session's order, so that no partition starves.
         served = {0}
         for epoch in (1, 2):
             answer = self.fetch(
@@ -312,7 +316,8 @@ class Protocol(unittest.TestCase):
         versions = Question(
             metadata.ApiVersionsRequest, metadata.ApiVersionsResponse,
             lambda _: metadata.ApiVersionsRequest(), None)
-        # The next fetch is no reason: who has several under way would go round without a pause.
+        # The session's next fetch does not complete a parked fetch early. Otherwise a client with several fetches in
+        # flight would busy-loop.
         for first, second, is_ended in (
                 (fetch(1, 60_000), versions, True), (fetch(2, 300), fetch(3, 0), False),
                 (fetch(4, 60_000), fetch(-1, 60_000), True)):
@@ -339,7 +344,7 @@ class Protocol(unittest.TestCase):
         topic = self.topic()
         self.write(topic, 1)
         leader, epoch = self.leader(topic)
-        # Another leader has another epoch.
+        # Stop the leader, so that the election increases the leader epoch.
         self.down(leader)
         survivor = self.connect(next(n for n in self.cluster.nodes if n != leader))
 
@@ -372,14 +377,14 @@ class Protocol(unittest.TestCase):
             return self.parts(self.fetch(
                 follower, topic, {0: fields}, version=11, max_wait_ms=500, min_bytes=1, replica_id=-2))[0]
 
-        # It learns a little after the leader what is committed.
+        # The follower's high watermark lags slightly behind the leader's.
         self.eventually(lambda: fetched().high_watermark == 3)
         found = fetched()
         self.assertEqual((found.error_code, found.preferred_read_replica), (NONE, -1))
         self.assertGreater(len(found.records), 0)
         self.assertEqual(fetched(fetch_offset=3).error_code, NONE)
         self.assertEqual(fetched(fetch_offset=4).error_code, OFFSET_OUT_OF_RANGE)
-        # Consumers are sent to the leader, where no replica.selector.class says that followers serve them.
+        # Without replica.selector.class, a follower redirects consumers to the leader.
         for version in (10, 11):
             told = self.parts(self.fetch(follower, topic, {0: {}}, version=version))[0]
             self.assertEqual(told.error_code, NOT_LEADER)
@@ -435,8 +440,8 @@ class Protocol(unittest.TestCase):
         self.write(topic, 5, timestamp=lambda number: times[number])
         leader, epoch = self.leader(topic)
         connection = self.connect(leader)
-        # Latest, earliest, greatest timestamp (its first record), earliest here, latest of a tier, earliest
-        # not yet in a tier.
+        # The special timestamps are -1 (latest), -2 (earliest), -3 (first record with the maximum timestamp), -4
+        # (earliest local), -5 (latest tiered) and -6 (earliest pending upload).
         expected = {-1: (5, -1), -2: (0, -1), -3: (1, 9_000), -4: (0, -1), 6_000: (1, 9_000),
                     1_000: (0, 1_000), 9_001: (-1, -1)}
         for position, (offset, timestamp) in expected.items():
@@ -444,7 +449,7 @@ class Protocol(unittest.TestCase):
                 found = self.offsets(connection, topic, position)
                 self.assertEqual(
                     (found.error_code, found.offset, found.timestamp), (NONE, offset, timestamp))
-        # -1 of a tier that is not there, and of what waits for it.
+        # Without tiered storage, the latest tiered and earliest pending upload offsets are -1.
         for position, version in ((-5, 9), (-6, 11)):
             found = self.offsets(connection, topic, position, version=version)
             self.assertEqual((found.error_code, found.offset, found.leader_epoch), (NONE, -1, -1))
@@ -484,7 +489,7 @@ class Protocol(unittest.TestCase):
         found = self.epoch_end(connection, "nowhere", epoch)
         self.assertEqual(found.error_code, UNKNOWN_TOPIC)
 
-    # Named twice
+    # Duplicate entries in a request
 
     def test_a_topic_asked_for_twice_is_described_once(self):
         topic = self.topic()
@@ -609,7 +614,7 @@ class Protocol(unittest.TestCase):
         leader, _ = self.leader(topic)
         self.assertIn(leader, (2, 3))
         self.assertEqual(self.offsets(self.connect(leader), topic, -1).offset, 5)
-        # The replica that left is gone, and says so.
+        # The broker whose replica was removed returns NOT_LEADER_OR_FOLLOWER.
         self.eventually(lambda: self.offsets(
             self.connect(1), topic, -1).error_code == NOT_LEADER)
         self.write(topic, 1)

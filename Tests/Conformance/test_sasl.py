@@ -1,4 +1,4 @@
-"""Foreign clients log in by each mechanism, and are told when they may not."""
+"""Tests SASL authentication of third-party clients with each mechanism, and the errors for invalid credentials."""
 
 import os
 import re
@@ -21,7 +21,7 @@ MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]
 
 
 class Logins(unittest.TestCase):
-    """One node, at which sessions last three seconds."""
+    """Tests on one node whose SASL sessions expire after three seconds."""
 
     @classmethod
     def setUpClass(cls):
@@ -152,7 +152,8 @@ class Logins(unittest.TestCase):
 
     def test_who_does_not_log_in_is_sent_away(self):
         port = self.cluster.port(1)
-        # A request before any login, a frame that is too long for a stranger, and what is no request at all.
+        # Send a request before authentication, a frame above the size limit for unauthenticated clients, and bytes that
+        # are not a Kafka request.
         for sent in [struct.pack(">ihhih", 10, 3, 0, 1, -1), struct.pack(">i", 1 << 20), b"GET / HTTP/1.1\r\n\r\n"]:
             with self.subTest(sent=sent), socket.create_connection(("127.0.0.1", port), 5) as connection:
                 connection.sendall(sent)
@@ -182,7 +183,7 @@ class Logins(unittest.TestCase):
 
 
 class Encrypted(unittest.TestCase):
-    """All of it over TLS."""
+    """Tests SASL over TLS."""
 
     def test_logins_go_through_tls(self):
         from confluent_kafka import Producer
@@ -199,7 +200,7 @@ class Encrypted(unittest.TestCase):
 
 
 class Rights(unittest.TestCase):
-    """Two users with rights of their own."""
+    """Tests two users with different ACLs and quotas."""
 
     @classmethod
     def setUpClass(cls):
@@ -239,7 +240,7 @@ class Rights(unittest.TestCase):
 
 
 class AllLogIn(unittest.TestCase):
-    """Three nodes that log in at each other."""
+    """Tests three nodes that authenticate to each other with SASL."""
 
     def play(self, mechanism):
         from confluent_kafka import Producer
@@ -261,7 +262,7 @@ class AllLogIn(unittest.TestCase):
 
             writer = threading.Thread(target=write)
             writer.start()
-            # Sessions end several times meanwhile, those of nodes too.
+            # The SASL sessions of the client and the nodes expire several times during this loop.
             active = cluster.controller()
             for victim in [active, *(n for n in cluster.nodes if n != active)][:2]:
                 before = count[0]

@@ -1,4 +1,4 @@
-"""Share groups (KIP-932) as Kafka's own Admin sees them, with a member of Kafka's own KafkaShareConsumer."""
+"""Tests share groups (KIP-932) with Kafka's Admin client and a KafkaShareConsumer as the member."""
 
 import os
 import subprocess

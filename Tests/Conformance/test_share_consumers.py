@@ -1,4 +1,4 @@
-"""Share groups (KIP-932) as Kafka's own KafkaShareConsumer has them."""
+"""Tests share groups (KIP-932) with Kafka's KafkaShareConsumer."""
 
 import os
 import subprocess
@@ -18,13 +18,13 @@ class ShareConsumers(unittest.TestCase):
         reason = java_client.lack()
         if reason:
             raise unittest.SkipTest(reason)
-        # Groups may have short locks, so that one can be waited for.
+        # Allow short record locks, so that a test can wait for one to expire.
         cls.cluster = Cluster(3, group_share_min_record_lock_duration_ms=1000)
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
 
     def begin(self, play, *arguments, **settings):
-        """The command of a play, with a topic of its own and a group that begins with the log."""
+        """Creates a topic and a group that starts at the earliest offset. Returns the topic and the Java command."""
         topic, group = f"{play}-records", f"{play}-members"
         self.cluster.create_topic(topic, 1, 3)
         settings["share_auto_offset_reset"] = "earliest"

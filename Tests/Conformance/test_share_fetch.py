@@ -1,4 +1,4 @@
-"""ShareFetch and ShareAcknowledge (KIP-932) asked by hand: what a client of today would not show."""
+"""Tests ShareFetch and ShareAcknowledge (KIP-932) with raw requests, for cases that clients do not expose."""
 
 import base64
 import os
@@ -46,11 +46,11 @@ class ShareFetch(unittest.TestCase):
         return run(name, "--bootstrap-server", self.cluster.bootstrap, *arguments, **more)
 
     def set_up(self, text, epoch=0, start=0, partitions=(0, 1, 2)):
-        """What the group's coordinator does before members read."""
+        """Initializes the share state, as the group coordinator does before members fetch."""
         errors, deadline = None, time.monotonic() + 20
         while errors != {NONE}:
             self.assertLess(time.monotonic(), deadline, errors)
-            # Makes the topic of the states when it is first asked for.
+            # The first FindCoordinator request creates the share state topic.
             self.link.ask("FindCoordinator", 6, KeyType=2, CoordinatorKeys=[f"{self.name}:{text}:0"])
             answer = self.link.ask(
                 "InitializeShareGroupState", 0, GroupId=self.name, Topics=[{"TopicId": self.topic, "Partitions": [
@@ -61,7 +61,7 @@ class ShareFetch(unittest.TestCase):
         self.tool("console-producer", "--topic", self.name, input="".join(f"{value}\n" for value in values))
 
     def fetch(self, member, epoch, said=None, link=None, partitions=(0, 1, 2), topic=None, **more):
-        """`said`: partition to batches of first offset, last offset and types."""
+        """Sends ShareFetch. `said` maps partitions to acknowledgement batches: (first offset, last offset, types)."""
         said = said or {}
         named = [{"PartitionIndex": n, "AcknowledgementBatches": self.batches(said.get(n, []))}
                  for n in (partitions if epoch == 0 else said)]
@@ -89,14 +89,14 @@ class ShareFetch(unittest.TestCase):
         return [{"FirstOffset": first, "LastOffset": last, "AcknowledgeTypes": types} for first, last, types in some]
 
     def given(self, answer):
-        """Offsets and deliveries by partition."""
+        """Returns the acquired ranges of each partition as (first offset, last offset, delivery count)."""
         self.assertEqual(answer["ErrorCode"], NONE)
         return {part["PartitionIndex"]: [
             (some["FirstOffset"], some["LastOffset"], some["DeliveryCount"]) for some in part["AcquiredRecords"]]
             for topic in answer["Responses"] for part in topic["Partitions"] if part["AcquiredRecords"]}
 
     def all(self, member, count, link=None):
-        """Begins a session, and fetches until so many records are there. Returns the next epoch and what was given."""
+        """Opens a session and acquires `count` records. Returns the next session epoch and the acquired ranges."""
         found, epoch = {}, 0
         deadline = time.monotonic() + 20
         while sum(last - first + 1 for some in found.values() for first, last, _ in some) < count:
@@ -167,7 +167,7 @@ class ShareFetch(unittest.TestCase):
         self.fetch("one", 0)
         self.write("little")
         begin = time.monotonic()
-        # What was too little is given when the time is over.
+        # When MaxWaitMs expires, the broker returns the available records even if they are below MinBytes.
         self.assertEqual(len(self.given(self.fetch("one", 1, MaxWaitMs=500, MinBytes=500))), 1)
         self.assertGreaterEqual(time.monotonic() - begin, 0.5)
         threading.Timer(0.5, self.write, ["much" * 500]).start()
@@ -190,7 +190,7 @@ class ShareFetch(unittest.TestCase):
         told = {part["PartitionIndex"]: part["AcknowledgeErrorCode"]
                 for topic in answer["Responses"] for part in topic["Partitions"]}
         self.assertEqual(told, {partition: NONE for partition in found})
-        # What is given back can be had again, by the request that gave it back first of all.
+        # Released records can be acquired again, even by the request that released them.
         again, deadline = self.given(answer), time.monotonic() + 20
         while again.keys() != found.keys():
             self.assertLess(time.monotonic(), deadline, again)
@@ -210,7 +210,7 @@ class ShareFetch(unittest.TestCase):
         epoch, found = self.all("frozen", 3, frozen)
         said = {n: [(first, last, [ACCEPT]) for first, last, _ in some] for n, some in found.items()}
         self.assertEqual(set(self.acknowledge("frozen", epoch, said, frozen).values()), {NONE})
-        # The group was deleted and made anew, or its offsets were altered; a session of before is still there.
+        # Simulate a group that was recreated or whose offsets were altered, while an old session is still open.
         self.set_up(self.text, epoch=1)
         _, again = self.all("new", 3)
         self.assertEqual(again, found)
@@ -259,7 +259,7 @@ class ShareFetch(unittest.TestCase):
         epoch, found, deadline = 1, {}, time.monotonic() + 30
         while not found:
             self.assertLess(time.monotonic(), deadline)
-            # Each time to another partition.
+            # Each write can go to a different partition, so repeat until one reaches the new partition.
             self.write("a")
             found = self.given(self.fetch("one", epoch, MaxWaitMs=100))
             epoch += 1

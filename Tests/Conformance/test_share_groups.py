@@ -1,4 +1,4 @@
-"""Share groups (KIP-932) as their members see them, asked by hand: what a client of today would not show."""
+"""Tests share group membership (KIP-932) with raw requests, for cases that clients do not expose."""
 
 import os
 import sys
@@ -18,7 +18,7 @@ class ShareGroups(HandCase):
         self.interval = 0
 
     def beat(self, epoch=None):
-        """A heartbeat of the group's only member. Returns its error."""
+        """Sends a heartbeat as the group's only member and returns the error code."""
         epoch = self.epoch if epoch is None else epoch
         answer = self.ask(
             "ShareGroupHeartbeat", 1, GroupId=self.name, MemberId="one", MemberEpoch=epoch, RackId=None,
@@ -77,7 +77,7 @@ class ShareGroups(HandCase):
     def test_are_hidden_with_what_may_not_be_seen(self):
         self.join()
         self.place = self.coordinator(self.name)
-        # A resource that a rule is about is open to nobody else.
+        # Once a resource has an ACL, every access that no ACL allows is denied.
         self.tool("acls", "--add", "--allow-principal", NOBODY, "--topic", self.name, "--group", self.name)
         self.deny("Describe", "--topic", self.name)
         self.until(lambda: self.beat(0) == TOPIC_REFUSED, "the topic is hidden")

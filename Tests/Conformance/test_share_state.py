@@ -1,4 +1,4 @@
-"""What coordinators of share state keep for share groups (KIP-932), asked as other brokers ask them."""
+"""Tests the share coordinator (KIP-932) with the requests that other brokers send to it."""
 
 import base64
 import os
@@ -48,13 +48,13 @@ class ShareState(GroupCase):
             connection.close()
 
     def found(self, partition, node=None, key=None, version=6, kind=2):
-        """What FindCoordinator says of a share partition."""
+        """Returns the FindCoordinator result for a share partition."""
         node = node or next(n for n in self.cluster.nodes if self.cluster.nodes[n].process.poll() is None)
         keys = [key or f"{self.key}:{partition}"]
         return self.call(node, "FindCoordinator", version, KeyType=kind, CoordinatorKeys=keys)["Coordinators"][0]
 
     def ask(self, api, partition=0, version=0, at=None, **fields):
-        """What a request about one partition is answered, asked again while its coordinator moves."""
+        """Sends a request for one partition and returns its result. Retries while the coordinator moves."""
         deadline = time.monotonic() + 30
         while True:
             place = {"NodeId": at} if at else self.found(partition)
@@ -66,11 +66,11 @@ class ShareState(GroupCase):
                     self.assertEqual(result["TopicId"], self.topic)
                     result, = result["Partitions"]
                     self.assertEqual(result["Partition"], partition)
-                    # A broker may hear of the topic a moment later than the one that made it.
+                    # A broker may receive the topic's metadata later than the broker that created the topic.
                     if at or result["ErrorCode"] not in (*PASSING, UNKNOWN_TOPIC):
                         return result
                 except (OSError, AssertionError):
-                    # It was killed, and the others have not heard of that.
+                    # The coordinator was killed, and the other brokers have not detected that yet.
                     if at:
                         raise
             self.assertLess(time.monotonic(), deadline, f"{api} is not answered")
@@ -137,19 +137,19 @@ class ShareState(GroupCase):
         self.until(lambda: self.states() == 0, "the state of a deleted topic is forgotten")
 
     def starts(self):
-        """Where the logs of share state begin."""
+        """Returns the log start offset of each partition of the share state topic."""
         shown = run("get-offsets", "--bootstrap-server", self.cluster.bootstrap, "--topic", STATE_TOPIC, "--time", "-2")
         return {line.split(":")[1]: int(line.split(":")[2]) for line in shown.stdout.split()}
 
     def dump(self):
-        """The records of share state on a node's disk."""
+        """Returns the `dump-log` output for the share state records on node 1."""
         data = self.cluster.nodes[1].properties["log.dirs"]
         files = [os.path.join(data, f"{STATE_TOPIC}-{n}", name) for n in range(3)
                  for name in sorted(os.listdir(os.path.join(data, f"{STATE_TOPIC}-{n}"))) if name.endswith(".log")]
         return run("dump-log", "--share-group-state-decoder", "--files", ",".join(files)).stdout
 
     def states(self):
-        """Share partitions whose state is kept."""
+        """Returns the number of share partitions for which the coordinators hold state."""
         return sum(
             float(line.split()[-1]) for node in self.cluster.nodes.values()
             for line in node.metrics().splitlines() if line.startswith("martlet_share_states"))

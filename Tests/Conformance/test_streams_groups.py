@@ -1,4 +1,4 @@
-"""Streams groups (KIP-1071) as their members see them, asked by hand."""
+"""Tests streams group membership (KIP-1071) with raw requests."""
 
 import glob
 import os
@@ -37,14 +37,14 @@ class StreamsGroups(HandCase):
         self.status = []
 
     def topology(self):
-        """It reads the topic, and counts by another key."""
+        """Returns a topology that reads the topic, repartitions it by another key and counts the records."""
         return {"Epoch": 0, "Subtopologies": [
             part(0, sources=[self.name], sinks=[self.repartition]),
             part(1, repartitions=[topic(self.repartition)],
                  changelogs=[topic(self.changelog, cleanup_policy="compact")])]}
 
     def beat(self, epoch=None, topology=None):
-        """A heartbeat of the group's only member. Returns its error."""
+        """Sends a heartbeat as the group's only member and returns the error code."""
         epoch = self.epoch if epoch is None else epoch
         joins = epoch == 0
         answer = self.ask(
@@ -120,7 +120,7 @@ class StreamsGroups(HandCase):
 
     def test_do_only_what_their_client_may(self):
         self.place = self.coordinator(self.name)
-        # What a rule is about is open to nobody else, nodes included: they must go on.
+        # Once a resource has an ACL, every access that no ACL allows is denied. The nodes still need ClusterAction.
         self.allow("--cluster", "Alter", "AlterConfigs", "ClusterAction")
         self.allow("--topic", "Describe", name=self.changelog)
         self.until(lambda: self.beat(0) == NONE and "Unauthorized to CREATE" in self.status[0]["StatusDetail"],

@@ -1,5 +1,7 @@
-"""Streams groups (KIP-1071) as Kafka's own client has them: members of the classes that Kafka Streams itself drives,
-Kafka's Admin, and our tool."""
+"""Tests streams groups (KIP-1071) with Kafka's Java client and the `streams-groups` tool.
+
+The members are built from the client classes that Kafka Streams uses. Kafka's Admin client inspects the group.
+"""
 
 import os
 import re
@@ -22,12 +24,12 @@ COUNTS = {f"1_{n}" for n in range(3)}
 
 
 class Member:
-    """A process with one member; what it says is read as it comes."""
+    """A Java process that runs one group member. A thread parses its output as it arrives."""
 
     def __init__(self, test, name, place, mode):
         self.name = name
         self.active, self.standby, self.counted, self.lines = set(), set(), set(), []
-        # What it was told last of the group, and of where the others' state is.
+        # The latest group status and the latest partition counts by host that the member received.
         self.status, self.hosts = "", ""
         self.process = subprocess.Popen(
             [*java_client.command(PROGRAMS, "StreamsMember"), *place, name, *mode], text=True,
@@ -68,7 +70,7 @@ class StreamsMembers(unittest.TestCase):
         reason = java_client.lack()
         if reason:
             raise unittest.SkipTest(reason)
-        # A member that is killed is missed soon.
+        # A short session timeout lets the coordinator detect a killed member quickly.
         cls.cluster = Cluster(
             3, group_streams_min_session_timeout_ms=3000, group_streams_session_timeout_ms=3000,
             group_streams_min_heartbeat_interval_ms=500, group_streams_heartbeat_interval_ms=500,
@@ -93,7 +95,7 @@ class StreamsMembers(unittest.TestCase):
                 self.fail("\n".join(f"{it.name}: {''.join(it.lines[-5:])}" for it in members))
 
     def wait_for_tasks(self, *members):
-        """Until each task is active once, and, if there are several members, those with a state have another copy."""
+        """Waits until each task is active on one member. With several members, stateful tasks also need a standby."""
         def shared():
             active = sorted(task for member in members for task in member.active)
             standby = sorted(task for member in members for task in member.standby)
@@ -143,7 +145,7 @@ class StreamsMembers(unittest.TestCase):
             node.start()
             node.wait_ready()
         self.wait_for_tasks(*members)
-        # They have kept them all the time.
+        # No member lost or revoked a task during the failovers.
         for member, begin in zip(members, settled):
             taken = [line for line in member.lines[begin:] if re.match(r"LOST|REVOKED \S", line)]
             self.assertEqual(taken, [])
@@ -152,14 +154,14 @@ class StreamsMembers(unittest.TestCase):
         members = [self.member(f"zone-{n}", "exactly_once") for n in range(2)]
         self.wait_for_tasks(*members)
         self.write(1, 200)
-        # In the middle of it, as likely as not.
+        # Wait for the first count, so that the kill is likely to interrupt a transaction.
         self.wait(lambda: any(member.counted for member in members), members)
         members[0].process.kill()
         self.write(2, 200)
         words = {f"{first}.{n}" for first in (1, 2) for n in range(200)}
         self.wait_for_tasks(members[1])
         self.wait_for_words(words, *members)
-        # What the dead one left open has been aborted long before the reader gives up.
+        # The killed member's open transaction is aborted long before the consumer times out.
         read = run("console-consumer", "--bootstrap-server", self.cluster.bootstrap, "--topic",
                    f"{self.group}-words-repartition", "--from-beginning", "--isolation-level", "read_committed",
                    "--timeout-ms", "10000").stdout.split()
@@ -168,7 +170,8 @@ class StreamsMembers(unittest.TestCase):
     def test_members_know_where_state_is_and_when_to_end(self):
         members = [self.member(f"zone-{n}") for n in range(2)]
         self.wait_for_tasks(*members)
-        # The repartition topic's partitions and the table's are with the counts: twice three, and four of the input.
+        # The counting tasks read three repartition and three table partitions, and also have standbys. The input adds
+        # four partitions, which gives ten active and six standby partitions.
         def known(member):
             told = dict(word.split("=") for word in member.hosts.split())
             counts = [int(n) for word in told.values() for n in word.split("+")]

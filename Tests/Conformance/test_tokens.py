@@ -1,4 +1,4 @@
-"""Delegation tokens: who gets them, what they are good for, and when that ends (KIP-48, KIP-373)."""
+"""Tests the creation, use, renewal and expiry of delegation tokens (KIP-48, KIP-373)."""
 
 import os
 import subprocess
@@ -16,13 +16,13 @@ PROGRAMS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Programs", 
 
 
 class TokenCluster(LoginCluster):
-    """Users log in by PLAIN, so that nobody has a password of SCRAM but by a token."""
+    """A cluster whose users authenticate with PLAIN, so that tokens are the only SCRAM credentials."""
 
     format = Cluster.format
 
 
 class Tokens(unittest.TestCase):
-    """Ann has a right to nothing but a topic; bob is a super user. Tokens live for an hour without renewal."""
+    """User ann may access only one topic, and bob is a super user. Tokens expire after an hour unless renewed."""
 
     @classmethod
     def setUpClass(cls):
@@ -37,13 +37,13 @@ class Tokens(unittest.TestCase):
             "acls", "--add", "--allow-principal", "User:ann", "--operation", "All", "--topic", "open", user="bob")
 
     def soon(self, check, seconds=20):
-        """Brokers learn of tokens a moment after the controller has issued them."""
+        """Polls `check` until it is true. Brokers receive tokens shortly after the controller has issued them."""
         deadline = time.monotonic() + seconds
         while not check():
             self.assertLess(time.monotonic(), deadline)
             time.sleep(0.05)
 
-    # Kafka's own client.
+    # Kafka's Java client
 
     def java(self, program, *words, module=None):
         reason = java_client.lack()
@@ -71,7 +71,7 @@ class Tokens(unittest.TestCase):
         self.assertRegex(self.login(token, hmac[:-4] + "AA=="), "^SaslAuthenticationException")
         self.assertRegex(self.java(
             "Login", self.cluster.bootstrap, "open", module=scram(token, hmac)), "^SaslAuthenticationException")
-        # A token gets no other.
+        # A client that authenticated with a token cannot create or manage tokens.
         by_token = scram(token, hmac, 'tokenauth="true"')
         for action, word in [("issue", ""), ("look", ""), ("renew", hmac), ("expire", hmac)]:
             self.assertEqual(
@@ -90,7 +90,7 @@ class Tokens(unittest.TestCase):
         self.soon(lambda: " " in self.admin("issue", "User:carl"))
         self.soon(lambda: "User:carl User:ann" in self.admin("look"))
 
-    # The tool.
+    # The `delegation-tokens` tool
 
     def tool(self, *words, user="ann", **more):
         return self.cluster.tool("delegation-tokens", *words, user=user, **more)
@@ -107,7 +107,7 @@ class Tokens(unittest.TestCase):
         self.assertEqual([row[0], *row[2:5]], [token, "User:ann", "User:ann", "[User:bob]"])
         self.soon(lambda: token in self.tool("--describe").stdout)
         self.assertNotIn(token, self.tool("--describe", "--owner-principal", "User:carl").stdout)
-        # Who may renew it sees it; the super user would anyway.
+        # A renewer can describe the token. As a super user, bob could do so anyway.
         self.assertIn(token, self.tool("--describe", "--owner-principal", "User:ann", user="bob").stdout)
         by_token = self.cluster.properties(token, row[1], "SCRAM-SHA-256")
         with open(by_token) as file:
@@ -118,7 +118,7 @@ class Tokens(unittest.TestCase):
         self.assertEqual(listed.stdout.split(), ["open"])
         renewed = self.tool("--renew", "--hmac", row[1], "--renew-time-period", "60000", user="bob").stdout
         self.assertRegex(renewed, r"Completed renew operation. New expiry date : \d{4}-\d\d-\d\dT\d\d:\d\d\n$")
-        # It is looked for twice a second whether a token has expired.
+        # The check for expired tokens runs every 500 ms.
         self.tool("--expire", "--hmac", row[1], "--expiry-time-period", "10")
         self.soon(lambda: token not in self.tool("--describe").stdout)
         gone = self.tool("--expire", "--hmac", row[1], "--expiry-time-period", "-1", check=False)

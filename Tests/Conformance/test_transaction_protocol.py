@@ -1,4 +1,4 @@
-"""What producers of `transaction.version` 2 rely on (KIP-890), spoken through kafka-python's message schemas."""
+"""Tests the guarantees of `transaction.version` 2 (KIP-890) with requests encoded by kafka-python's message schemas."""
 
 import os
 import select
@@ -34,7 +34,7 @@ class TransactionProtocol(GroupCase):
             self.until(lambda node=node: self.knows(node), "every node has heard of the topic")
 
     def knows(self, node):
-        """Whether a node has heard of the topic."""
+        """Returns True if the node has the topic in its metadata."""
         topic = metadata.MetadataRequest.MetadataRequestTopic(name=self.name, topic_id=NO_TOPIC_ID)
         request = metadata.MetadataRequest(topics=[topic], allow_auto_topic_creation=False)
         return self.call(node, request, metadata.MetadataResponse, 9).topics[0].error_code == NONE
@@ -47,7 +47,7 @@ class TransactionProtocol(GroupCase):
             connection.close()
 
     def asked(self, key, kind, ask):
-        """What the coordinator of `key` answers, asked again while that says nothing: its error and the answer."""
+        """Calls `ask` with the coordinator of `key`, retrying on retriable errors. Returns (error code, response)."""
         answers = []
 
         def there():
@@ -62,7 +62,7 @@ class TransactionProtocol(GroupCase):
         return answers[0]
 
     def begin(self):
-        """InitProducerId."""
+        """Sends InitProducerId and stores the producer id and epoch."""
         def ask(node):
             request = producing.InitProducerIdRequest(
                 transactional_id=self.transaction, transaction_timeout_ms=60_000, producer_id=-1, producer_epoch=-1)
@@ -79,7 +79,7 @@ class TransactionProtocol(GroupCase):
             producer_epoch=self.epoch if epoch is None else epoch, committed=commit)
 
     def end(self, commit=True, epoch=None, version=5):
-        """EndTxn; takes the epoch that it brings."""
+        """Sends EndTxn and returns the error code. From v5, adopts the producer id and epoch in the response."""
         def ask(node):
             answer = self.call(node, self.end_request(commit, epoch), producing.EndTxnResponse, version)
             return answer.error_code, answer
@@ -90,7 +90,7 @@ class TransactionProtocol(GroupCase):
         return error
 
     def one_record(self, value, epoch=None, sequence=None, name=True):
-        """Produce, of one record of a transaction."""
+        """Builds a Produce request with one transactional record."""
         builder = MemoryRecordsBuilder(magic=2, compression_type=0, batch_size=1 << 20)
         builder.set_producer_state(
             self.producer, self.epoch if epoch is None else epoch,
@@ -109,7 +109,7 @@ class TransactionProtocol(GroupCase):
         return answer.responses[0].partition_responses[0].error_code
 
     def produce(self, value, version=12, epoch=None, sequence=None, name=True):
-        """One record of a transaction; the partition's error."""
+        """Produces one transactional record and returns the partition's error code."""
         answers = []
 
         def there():
@@ -125,7 +125,7 @@ class TransactionProtocol(GroupCase):
         return answers[0]
 
     def read(self, count):
-        """What a read_committed consumer finds."""
+        """Returns the first `count` values that a read_committed consumer receives."""
         from confluent_kafka import Consumer, TopicPartition
 
         consumer = Consumer({
@@ -167,7 +167,7 @@ class TransactionProtocol(GroupCase):
         self.assertEqual((self.end(commit=False), self.epoch), (NONE, 2))
 
     def enlisting(self, name=None):
-        """AddPartitionsToTxn, as a producer sends it that names its partitions itself."""
+        """Builds the AddPartitionsToTxn request of a producer that adds its partitions explicitly."""
         topic = producing.AddPartitionsToTxnRequest.AddPartitionsToTxnTopic
         request = producing.AddPartitionsToTxnRequest(
             v3_and_below_transactional_id=self.transaction, v3_and_below_producer_id=self.producer,
@@ -176,7 +176,7 @@ class TransactionProtocol(GroupCase):
         return Question(type(request), producing.AddPartitionsToTxnResponse, lambda _: request, None)
 
     def enlist(self):
-        """Has the coordinator, whoever that is, take the partition into the transaction."""
+        """Adds the partition to the transaction at the current coordinator."""
         def ask(node):
             try:
                 answer = self.call(node, self.enlisting().make(3), producing.AddPartitionsToTxnResponse, 3)
@@ -187,19 +187,19 @@ class TransactionProtocol(GroupCase):
         self.assertEqual(self.asked(self.transaction, 1, ask)[0], NONE)
 
     def state(self, node):
-        """What a node says of the transaction."""
+        """Returns the transaction state that the node reports."""
         request = administering.DescribeTransactionsRequest(transactional_ids=[self.transaction])
         answer = self.call(node, request, administering.DescribeTransactionsResponse, 0)
         return answer.transaction_states[0].transaction_state
 
     def coordinator(self, *others):
-        """Who coordinates the transaction, which is called so that it is none of `others`."""
+        """Returns the transaction coordinator, after changing the transactional id until it is not in `others`."""
         while (node := self.asked(self.transaction, 1, lambda node: (NONE, node))[1]) in others:
             self.transaction += "-"
         return node
 
     def restore(self, node):
-        """Has a node coordinate the transaction again, as before it was struck."""
+        """Runs preferred leader elections until `node` is the transaction coordinator again after a fault."""
         from confluent_kafka import ElectionType
         from confluent_kafka.admin import AdminClient
 
@@ -212,7 +212,7 @@ class TransactionProtocol(GroupCase):
         self.until(is_back, "the node coordinates again")
 
     def enlisting_as_leader(self):
-        """The same as a partition's leader sends it."""
+        """Builds the AddPartitionsToTxn request that a partition leader sends."""
         form = producing.AddPartitionsToTxnRequest
         mine = form.AddPartitionsToTxnTransaction(
             transactional_id=self.transaction, producer_id=self.producer, producer_epoch=self.epoch,
@@ -221,7 +221,7 @@ class TransactionProtocol(GroupCase):
         return Question(form, producing.AddPartitionsToTxnResponse, lambda _: request, None)
 
     def ending(self, commit):
-        """EndTxn, after which the epoch stays."""
+        """Builds an EndTxn request for the versions that do not bump the producer epoch."""
         request = self.end_request(commit)
         return Question(type(request), producing.EndTxnResponse, lambda _: request, None)
 
@@ -230,7 +230,7 @@ class TransactionProtocol(GroupCase):
         return answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
 
     def test_a_transaction_begins_when_the_one_before_has_ended(self):
-        """Nobody is told to ask again because markers are still on their way: what is sent behind an end, waits."""
+        """A request pipelined after EndTxn waits for the markers instead of failing with CONCURRENT_TRANSACTIONS."""
         self.begin()
         coordinator = self.coordinator()
         connection = Connection(f"127.0.0.1:{self.cluster.port(coordinator)}")
@@ -245,7 +245,7 @@ class TransactionProtocol(GroupCase):
         self.assertEqual(self.end(version=4), NONE)
 
     def test_who_waits_long_for_markers_is_told_to_ask_again(self):
-        """They cannot be written, because the partition wants more replicas in sync than there are."""
+        """The markers cannot be written, because the partition's ISR is smaller than min.insync.replicas."""
         self.name += "-strict"
         self.cluster.create_topic(self.name, 1, 3, min_insync_replicas="3")
         self.begin()
@@ -256,10 +256,11 @@ class TransactionProtocol(GroupCase):
         self.assertEqual(self.enlisted(connection.call(self.enlisting(), 3)), NONE)
         self.cluster.nodes[other].kill()
         try:
-            # It is committed when the dead node has left the ISR of the coordinator's partition, and of this one.
+            # The commit succeeds once the killed node has left the ISR of the coordinator's partition. By then it has
+            # also left the ISR of the data partition.
             self.assertEqual(connection.call(self.ending(True), 4).error_code, NONE)
             connection.send(self.enlisting(), 3)
-            # What other producers want of a leader has the same connection, so the leader is not kept waiting.
+            # A leader's request fails immediately, because the requests of other producers share its connection.
             leaders = Connection(f"127.0.0.1:{self.cluster.port(coordinator)}")
             told = leaders.call(self.enlisting_as_leader(), 4).results_by_transaction[0].topic_results[0]
             self.assertEqual(told.results_by_partition[0].partition_error_code, CONCURRENT)
@@ -273,7 +274,7 @@ class TransactionProtocol(GroupCase):
         self.assertEqual(self.end(version=4), NONE)
 
     def test_a_batch_of_no_transaction_is_refused(self):
-        """Older producers enlist partitions themselves; the leader makes sure that they have."""
+        """Older producers add partitions explicitly, and the leader verifies that they have done so."""
         self.begin()
         self.assertEqual(self.produce(b"x", version=8), BAD_STATE)
         self.assertEqual(self.produce(b"x", version=11), ABORTABLE)
@@ -283,7 +284,7 @@ class TransactionProtocol(GroupCase):
         self.assertEqual(self.produce(b"x", version=11), BAD_PRODUCER)
 
     def test_a_zombie_does_not_take_its_successor_along(self):
-        """Both write while the coordinator is silent: one answer is not for both."""
+        """A fenced producer and its successor write while the coordinator is paused. Each is verified separately."""
         leader = self.cluster.leader(self.name, 0)
         coordinator = self.coordinator(leader)
         self.begin()
@@ -293,7 +294,7 @@ class TransactionProtocol(GroupCase):
         try:
             questions = [self.one_record(b"zombie", self.epoch - 1), self.one_record(b"kept")]
             former.send(questions[0], 12)
-            # The leader has begun to ask about it.
+            # Give the leader time to send its verification request for the first batch.
             time.sleep(0.2)
             present.send(questions[1], 12)
             time.sleep(0.2)
@@ -305,7 +306,7 @@ class TransactionProtocol(GroupCase):
             connection.close()
 
     def test_a_coordinator_that_was_replaced_asleep_tells_of_no_end(self):
-        """It remembers the end of the transaction before."""
+        """The replaced coordinator must not report success from its stale state of the previous transaction."""
         coordinator = self.coordinator(1)
         self.begin()
         self.enlist()
@@ -327,10 +328,10 @@ class TransactionProtocol(GroupCase):
         self.restore(coordinator)
 
     def test_what_comes_behind_a_batch_without_a_coordinator_is_refused_alike(self):
-        """Told that there is a gap, a producer would give up its transaction."""
+        """A producer that received OUT_OF_ORDER_SEQUENCE_NUMBER would abort its transaction."""
         leader = self.cluster.leader(self.name, 0)
         coordinator = self.coordinator(1, leader)
-        # The log knows the producer from a transaction before.
+        # An earlier transaction creates the producer's state in the log.
         self.begin()
         self.enlist()
         self.assertEqual((self.produce(b"before", version=9), self.end(version=4)), (NONE, NONE))
@@ -339,7 +340,7 @@ class TransactionProtocol(GroupCase):
         first, second = self.one_record(b"first"), self.one_record(b"second", sequence=2)
         self.cluster.nodes[coordinator].kill()
         try:
-            # The leader asks for a tenth of a second. Another coordinator takes longer to be there.
+            # The leader retries the verification for 100 ms, which is shorter than the coordinator failover.
             connection.send(first, 9)
             refusal = self.error_of(connection.receive(first, 9))
             self.assertIn(refusal, PASSING)

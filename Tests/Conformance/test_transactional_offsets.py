@@ -1,5 +1,7 @@
-"""Offsets that a producer commits with a transaction (KIP-447), and the markers that end it, spoken through kafka-python's
-message schemas in every version: the coordinators of transactions are no part of it."""
+"""Tests transactional offset commits (KIP-447) and the markers that complete them.
+
+The requests are encoded with kafka-python's message schemas, in every version. No transaction coordinator is involved.
+"""
 
 import os
 import sys
@@ -23,12 +25,12 @@ TEXT = 30_000
 
 
 class TransactionalOffsets(GroupCase):
-    # Segments that a few commits fill, and that are compacted as soon as they may be.
+    # A few commits fill a segment, and the cleaner compacts it as early as possible.
     PROPERTIES = {
         **GroupCase.PROPERTIES, "offsets_topic_num_partitions": 1, "offsets_topic_segment_bytes": 1 << 20,
         "offset_metadata_max_bytes": TEXT, "log_cleaner_backoff_ms": 100, "log_cleaner_min_cleanable_ratio": 0.01,
         "log_flush_offset_checkpoint_interval_ms": 200,
-        # Nobody has told the coordinator of the transaction of these offsets.
+        # These tests never add the offsets to a transaction at the transaction coordinator.
         "transaction_partition_verification_enable": "false"}
 
     def setUp(self):
@@ -45,7 +47,7 @@ class TransactionalOffsets(GroupCase):
         return self.connect(node).call(Question(type(request), response, lambda _: request, None), version)
 
     def leader(self):
-        """The node that coordinates all groups, once there is one that serves."""
+        """Waits for a running group coordinator and returns its node id. One node coordinates all groups."""
         found = []
 
         def there():
@@ -61,7 +63,7 @@ class TransactionalOffsets(GroupCase):
         return found[0]
 
     def asked(self, ask, *passing):
-        """What `ask` of the coordinator answers, asked again while it moves or loads."""
+        """Calls `ask` with the coordinator and returns the result. Retries while the coordinator moves or loads."""
         answers = []
 
         def there():
@@ -71,11 +73,11 @@ class TransactionalOffsets(GroupCase):
         self.until(there, "an answer that stands")
         return answers[0]
 
-    # What is asked
+    # Request helpers
 
     def commit(self, offset, version=3, group=None, topic=None, epoch=0, text="m", generation=-1, member="", instance=None,
                partition=0):
-        """TxnOffsetCommit; the partition's error."""
+        """Sends TxnOffsetCommit and returns the partition's error code."""
         form = producing.TxnOffsetCommitRequest
         place = form.TxnOffsetCommitRequestTopic
 
@@ -92,7 +94,7 @@ class TransactionalOffsets(GroupCase):
         return self.asked(ask)
 
     def end(self, commit=True, epoch=0, coordinator_epoch=0, topic=OFFSETS, partition=0, node=None, version=1, producer=None):
-        """WriteTxnMarkers; the partition's error."""
+        """Sends WriteTxnMarkers and returns the partition's error code."""
         form = producing.WriteTxnMarkersRequest
         marker = form.WritableTxnMarker
 
@@ -107,7 +109,7 @@ class TransactionalOffsets(GroupCase):
         return ask(node) if node else self.asked(ask)
 
     def fetched(self, stable=True, version=7):
-        """OffsetFetch: the error and the offset of partition 0."""
+        """Sends OffsetFetch and returns the error code and the offset of partition 0."""
         form = consuming.OffsetFetchRequest
 
         def ask(node):
@@ -151,7 +153,7 @@ class TransactionalOffsets(GroupCase):
         commits, markers = versions[28], versions[27]
         self.assertEqual([commits.start, commits.stop], [0, 6])
         self.assertEqual([markers.start, markers.stop], [1, 3])
-        # From version 5 on the coordinator of the transaction is told by the group's.
+        # Skip v5 and later, where the group coordinator adds the partition at the transaction coordinator.
         ours = [v for v in commits if v <= min(4, producing.TxnOffsetCommitRequest.max_version)]
         for offset, version in enumerate(ours, 1):
             self.assertEqual(self.commit(offset, version), NONE, version)
@@ -160,7 +162,7 @@ class TransactionalOffsets(GroupCase):
             self.assertEqual(self.fetched(), (NONE, offset))
 
     def test_an_open_transaction_outlives_its_coordinators(self):
-        """Each of the three becomes the coordinator with the transaction open; the last one ends it."""
+        """The transaction stays open across three coordinator failovers, and the last coordinator completes it."""
         self.assertEqual(self.commit(5), NONE)
         self.assertEqual(self.end(), NONE)
         self.assertEqual(self.commit(9), NONE)
@@ -188,7 +190,7 @@ class TransactionalOffsets(GroupCase):
         self.assertEqual(self.fetched(), (UNSTABLE, -1))
         self.assertEqual(self.end(epoch=4, coordinator_epoch=7), NONE)
         self.assertEqual(self.end(epoch=4, coordinator_epoch=6), FENCED_COORDINATOR)
-        # Said once more, the same is harmless.
+        # A duplicate marker has no effect.
         self.assertEqual(self.end(epoch=4, coordinator_epoch=7), NONE)
         self.assertEqual(self.fetched(), (NONE, 5))
 
@@ -214,8 +216,10 @@ class TransactionalOffsets(GroupCase):
         member.close()
 
     def test_compaction_keeps_what_is_open(self):
-        """Segments roll and are compacted around an open transaction, and later without it; coordinators that read what is left
-        know of it, and of what it committed."""
+        """Compaction preserves a transaction's offsets while it is open and after it has committed.
+
+        In both phases the segments roll and are compacted, and a new coordinator loads the remaining records.
+        """
         self.assertEqual(self.commit(5), NONE)
         own = self.producer
         for what in ((UNSTABLE, -1), (NONE, 5)):
@@ -225,7 +229,7 @@ class TransactionalOffsets(GroupCase):
                 self.assertEqual(self.end(), NONE)
             self.producer = own
             if what[0] == NONE:
-                # Nothing but the last of each is left of six segments.
+                # Compaction reduces six segments to the last record of each key.
                 self.until(lambda: all(map(self.is_compact, self.cluster.nodes)), "all logs are compacted")
             leader = self.leader()
             self.cluster.nodes[leader].kill()
@@ -242,7 +246,7 @@ class TransactionalOffsets(GroupCase):
             try:
                 return sum(file.stat().st_size for file in files if file.name.endswith(".log")) < 100 * TEXT
             except FileNotFoundError:
-                # Exchanged at this moment.
+                # The cleaner has just replaced the segment.
                 return False
 
 

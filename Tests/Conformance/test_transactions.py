@@ -1,4 +1,4 @@
-"""Transactions of unmodified clients: all of one is read, or nothing; whoever is killed meanwhile."""
+"""Tests that the transactions of unmodified clients are atomic, also while brokers are killed."""
 
 import os
 import sys
@@ -17,7 +17,7 @@ PARTITIONS = 3
 
 
 class Transactions(GroupCase):
-    # Overdue transactions are looked for often.
+    # The coordinator checks for timed-out transactions frequently.
     PROPERTIES = {
         **GroupCase.PROPERTIES, "transaction_abort_timed_out_transaction_cleanup_interval_ms": 200,
         "transaction_state_log_num_partitions": 5, "offsets_topic_num_partitions": 5,
@@ -42,7 +42,7 @@ class Transactions(GroupCase):
         producer.flush(30)
 
     def everything(self, isolation="read_committed", topic=None):
-        """All values up to the end that such a consumer sees."""
+        """Returns all values that a consumer with this isolation level can read, sorted."""
         from confluent_kafka import Consumer, TopicPartition
 
         topic = topic or self.name
@@ -66,7 +66,7 @@ class Transactions(GroupCase):
         return sorted(found)
 
     def settled(self, expected, topic=None):
-        """The markers follow the answer to the commit: what was committed is read soon."""
+        """Waits until the `expected` values are readable. The markers are written after the commit response."""
         found = []
 
         def there():
@@ -101,7 +101,7 @@ class Transactions(GroupCase):
         self.settled(["one", "two", "three"])
 
     def test_offsets_are_a_part_of_it(self):
-        """Each record is read, and its double written, once; every third transaction is aborted."""
+        """Each input record is copied exactly once, although every third transaction is aborted."""
         from confluent_kafka import Producer, TopicPartition
 
         source, target = self.name, self.name + "-doubled"
@@ -162,10 +162,10 @@ class Transactions(GroupCase):
             producer.commit_transaction(30)
         self.settled(["kept"])
 
-    # The tool
+    # The `transactions` tool
 
     def tool(self, *words):
-        """Rows of `transactions`, by column."""
+        """Runs `transactions` and returns its rows as dictionaries keyed by column name."""
         lines = run("transactions", "--bootstrap-server", self.cluster.bootstrap, *words).stdout.splitlines()
         rows = [[cell.strip() for cell in line.split("\t")] for line in lines]
         return [dict(zip(rows[0], row)) for row in rows[1:]]
@@ -186,7 +186,7 @@ class Transactions(GroupCase):
         place = ["--topic", self.name, "--partition", "1"]
         held, = self.tool("describe-producers", *place)
         self.assertEqual((held["ProducerId"], held["CurrentTransactionStartOffset"]), (described["ProducerId"], "0"))
-        # Its coordinator will end it.
+        # The transaction is not hanging, because its coordinator still tracks it.
         self.assertEqual(self.tool("find-hanging", "--max-transaction-timeout", "0", *place), [])
         run("transactions", "--bootstrap-server", self.cluster.bootstrap, "abort", *place, "--start-offset", "0")
         held, = self.tool("describe-producers", *place)
@@ -211,7 +211,7 @@ class Transactions(GroupCase):
     # Faults
 
     def coordinator_of(self, name):
-        """The node that coordinates a transactional id, as soon as it is one that runs."""
+        """Waits until a running node coordinates the transactional id, and returns its node id."""
         found = []
 
         def there():
@@ -229,7 +229,7 @@ class Transactions(GroupCase):
         return found[0]
 
     def carry_on_through(self, victim):
-        """Commits transactions, of which some meet the death of `victim()`; what was acknowledged is read once."""
+        """Runs transactions and kills the node `victim()` during some. Each committed record must be read once."""
         producer = self.producer()
         kept = []
         for turn in range(12):
@@ -253,14 +253,14 @@ class Transactions(GroupCase):
         self.carry_on_through(lambda: self.coordinator_of(self.name))
 
     def test_what_was_committed_is_read_after_all_nodes_were_killed(self):
-        """Nobody writes anything more, so no high watermark moves."""
+        """No records are written after the restart, so no write advances the high watermarks."""
         producer = self.producer()
         values = [f"v{n}" for n in range(10 * PARTITIONS)]
         producer.begin_transaction()
         self.write(producer, values)
         producer.commit_transaction(30)
         self.settled(values)
-        # With the marker.
+        # Each partition has ten records and one commit marker.
         rows = {f"{self.name} {partition} 11" for partition in range(PARTITIONS)}
 
         def saved(node):

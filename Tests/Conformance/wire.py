@@ -1,5 +1,7 @@
-"""One connection that speaks through kafka-python's message schemas, in any version; or through our own, for what
-kafka-python does not know."""
+"""A connection that sends raw requests in any version.
+
+It encodes them with kafka-python's message schemas, or with Martlet's for the APIs that kafka-python lacks.
+"""
 
 import functools
 import io
@@ -27,7 +29,7 @@ own_messages = functools.cache(independent_codec.load)
 
 @dataclass
 class Question:
-    """A request, its response, and whether the answer says what it must in a version."""
+    """A test request: its class, its response class, a builder and a check of the response for each version."""
 
     request: type
     response: type
@@ -37,7 +39,7 @@ class Question:
 
 class Connection:
     def __init__(self, address, source=None):
-        """`source`: the address that it comes from."""
+        """Connects to `address`. `source` is the local IP address to bind."""
         host, port = address.rsplit(":", 1)
         self.socket = socket.create_connection((host, int(port)), 10, source and (source, 0))
 
@@ -45,7 +47,7 @@ class Connection:
         self.socket.close()
 
     def versions(self):
-        """Key to the versions that the server serves and kafka-python knows."""
+        """Returns the range of versions that the server supports for each API key."""
         asked = Question(
             metadata.ApiVersionsRequest, metadata.ApiVersionsResponse,
             lambda _: metadata.ApiVersionsRequest(
@@ -58,7 +60,7 @@ class Connection:
         return self.receive(question, version)
 
     def ask(self, api, version, **fields):
-        """Asks by the schemas in `Definitions`, in a flexible version: fields and answer go by their names there."""
+        """Sends a request in a flexible version and returns the response. Field names follow `Definitions`."""
         request, response = own_messages()[f"{api}Request"], own_messages()[f"{api}Response"]
         body = independent_codec.encode(request, fields, version)
         frame = struct.pack(">hhih4sb", request["key"], version, 7, 4, b"wire", 0) + body
@@ -76,7 +78,7 @@ class Connection:
         self.socket.sendall(struct.pack(">i", len(frame)) + frame)
 
     def receive(self, question, version):
-        """Takes the answer only if it is used up to its last byte."""
+        """Reads and decodes a response. Fails if any bytes remain after decoding."""
         answer = self.read(struct.unpack(">i", self.read(4))[0])
         header = io.BytesIO(answer)
         question.response.parse_header(header, version=version)
@@ -99,7 +101,7 @@ class Connection:
 
 
 def questions(topic):
-    """Requests that any server answers, about `topic` with one partition."""
+    """Returns requests that every broker can serve. `topic` must have one partition."""
     quorum = admin.DescribeQuorumRequest.TopicData
     named = metadata.MetadataRequest.MetadataRequestTopic
     offsets = consumer.ListOffsetsRequest.ListOffsetsTopic
@@ -124,7 +126,7 @@ def questions(topic):
             lambda _, position=position: consumer.ListOffsetsRequest(
                 replica_id=-1, topics=[offsets(name=topic, partitions=[
                     offsets.ListOffsetsPartition(partition_index=0, timestamp=position)])]),
-            # 35 is UNSUPPORTED_VERSION; 6 NOT_LEADER_OR_FOLLOWER, should another node lead.
+            # 35 is UNSUPPORTED_VERSION. 6 is NOT_LEADER_OR_FOLLOWER, if another node is the leader.
             lambda answer, version, first=first:
             listed(answer)[0] in ([35] if version < first else [0, 6]))
             for position, first in positions.items()],

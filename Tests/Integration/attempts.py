@@ -1,7 +1,7 @@
-"""unittest's command line, for tests of real processes.
+"""A wrapper around unittest's command line that can retry failed integration tests.
 
-With MARTLET_ATTEMPTS=2 those that failed run once more, after the others have ended. One that passes then is
-unsteady: it is named with what it said, and does not fail the run. A process that trapped is never excused.
+With MARTLET_ATTEMPTS=2, failed tests run once more after all others have finished. A test that passes then is reported
+as flaky with its first failure, and does not fail the run. If a process crashed, nothing is retried.
 """
 
 import os
@@ -10,15 +10,16 @@ import sys
 import unittest
 
 
-# Swift's words, and the signals of a process that ended itself.
+# Matches Swift's fatal error message, and exits caused by SIGILL, SIGTRAP, SIGABRT or SIGSEGV.
 TRAP = re.compile(r"Fatal error|exited -(?:4|5|6|11)\b")
 
 
 def failed(result):
-    """Names of the tests, classes or modules that failed, as unittest takes them, and what they said."""
+    """Maps the unittest name of each failed test, class or module to its traceback."""
     said = {}
     for test, trace in result.failures + result.errors:
-        # "setUpClass (module.Class)" stands for all tests of the class; a subtest says its values behind the name.
+        # "setUpClass (module.Class)" stands for all tests of the class. A subtest's ID has its parameters after the
+        # name.
         whole = re.fullmatch(r"(?:setUp|tearDown)(?:Class|Module) \((.*)\)", test.id())
         said.setdefault(whole[1] if whole else test.id().split()[0], trace)
     return said
@@ -39,6 +40,6 @@ def main():
 
 
 if __name__ == "__main__":
-    # As with `python -m unittest`, which this stands for.
+    # Import from the working directory, as `python -m unittest` does.
     sys.path[0] = os.getcwd()
     sys.exit(main())

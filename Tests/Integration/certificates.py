@@ -1,4 +1,4 @@
-"""Authorities and certificates of one run, made by the `openssl` command."""
+"""Certificate authorities and certificates for one test run, generated with the `openssl` command."""
 
 import os
 import subprocess
@@ -8,7 +8,7 @@ NAMES = "DNS:localhost,IP:127.0.0.1"
 
 
 class Certificates:
-    """An authority in a directory, and what it signs: `NAME.pem` is a key with its certificate."""
+    """A certificate authority in a directory. Each `NAME.pem` holds a private key and its signed certificate."""
 
     def __init__(self, directory):
         self.directory = directory
@@ -27,14 +27,14 @@ class Certificates:
         subprocess.run(["openssl", *arguments], check=True, capture_output=True, timeout=30)
 
     def make(self, name, subject=None, names=NAMES, days=30):
-        """Signs a new key; answers with the path of the key and the certificate."""
+        """Generates a key and signs its certificate. Returns the path of the PEM file that holds both."""
         request, certificate = self.path(f"{name}.csr"), self.path(f"{name}.crt")
         self.openssl("req", *KEY, "-subj", subject or f"/O=Example/CN={name}", "-addext", f"subjectAltName={names}",
                      "-keyout", self.path(f"{name}.key"), "-out", request)
         self.openssl("x509", "-req", "-in", request, "-CA", self.authority, "-CAkey", self.path("ca.key"),
                      "-copy_extensions", "copyall", "-days", str(days), "-out", certificate)
         whole = self.path(f"{name}.pem")
-        # In one step, as somebody who renews a certificate does it.
+        # Replace the file atomically, as a certificate renewal would.
         with open(whole + ".new", "w") as file:
             for part in (self.path(f"{name}.key"), certificate):
                 with open(part) as source:
@@ -43,7 +43,7 @@ class Certificates:
         return whole
 
     def stores(self, name):
-        """The same in the stores that Java's clients have; their password is `secret`."""
+        """Returns the paths of a PKCS12 keystore and a truststore for Java clients. Their password is `secret`."""
         keys, trusted = self.path(f"{name}.p12"), self.path("trusted.jks")
         self.openssl("pkcs12", "-export", "-in", self.path(f"{name}.pem"), "-passout", "pass:secret", "-out", keys)
         if not os.path.exists(trusted):
@@ -53,21 +53,21 @@ class Certificates:
         return keys, trusted
 
     def node(self, name):
-        """Settings of a node that believes whom this authority has signed, and shows its own certificate."""
+        """Returns the settings of a node that trusts this authority and presents its own certificate."""
         return {
             "ssl.keystore.type": "PEM", "ssl.keystore.location": self.path(f"{name}.pem"),
             "ssl.truststore.type": "PEM", "ssl.truststore.location": self.authority,
         }
 
     def librdkafka(self, name=None):
-        """Settings of librdkafka's clients, with a certificate or without."""
+        """Returns librdkafka's TLS settings, with a client certificate if `name` is given."""
         settings = {"security.protocol": "ssl", "ssl.ca.location": self.authority}
         if name:
             settings |= {"ssl.certificate.location": self.path(f"{name}.crt"), "ssl.key.location": self.path(f"{name}.key")}
         return settings
 
     def properties(self, name=None, **more):
-        """A file of Kafka's client properties, with a certificate or without."""
+        """Writes a Kafka client properties file, with a client certificate if `name` is given, and returns its path."""
         path = self.path(f"{name or 'nobody'}.properties")
         settings = {"security.protocol": "SSL", "ssl.truststore.type": "PEM", "ssl.truststore.location": self.authority}
         if name:
@@ -79,7 +79,7 @@ class Certificates:
 
 
 def encrypt(cluster, **more):
-    """Has all listeners of a cluster that is not formatted yet speak TLS, and nodes know each other by certificate."""
+    """Configures mutual TLS on all listeners of a cluster that has not been formatted yet."""
     certificates = Certificates(os.path.join(cluster.directory, "certificates"))
     for number, node in cluster.nodes.items():
         certificates.make(f"node-{number}")

@@ -1,7 +1,7 @@
-"""A load that remembers, and a checker that compares: nothing acknowledged is lost, doubled or reordered.
+"""A producer workload, and a checker that verifies that no acknowledged record is lost, duplicated or reordered.
 
-Each producer writes numbered records to every partition. What the cluster acknowledges is remembered with
-its offset and the time of the acknowledgement; afterwards every partition is read from its start.
+Each producer writes numbered records to every partition, and stores the offset and time of each acknowledgement. The
+checker then reads every partition from the beginning.
 """
 
 import collections
@@ -103,7 +103,7 @@ class Load:
         return max(longest_gap(self.partition_times[p], since, until) for p in range(self.partitions))
 
     def abandon(self):
-        """Ends the thread after a failed test; records left in the queue are dropped."""
+        """Stops the thread after a failed test, and drops the records that are still queued."""
         self.stopping.set()
         self.thread.join()
         self.producer.purge()
@@ -115,14 +115,15 @@ class Load:
         assert left == 0, f"{left} records neither acknowledged nor refused after {timeout} s"
 
 
-# A leader just elected knows no end yet (KIP-207); librdkafka drops a broker while metadata gives it another name.
+# Retriable errors. A newly elected leader does not know the high watermark yet (KIP-207), and librdkafka destroys its
+# broker handle when metadata changes the broker's name.
 ASK_AGAIN = (
     KafkaError.OFFSET_NOT_AVAILABLE, KafkaError.NOT_LEADER_FOR_PARTITION, KafkaError._DESTROY_BROKER,
     KafkaError._TIMED_OUT)
 
 
 def watermarks(consumer, partition, timeout):
-    """First and next offset, asked again where that is the answer's meaning."""
+    """Returns the low and high watermarks, retrying on retriable errors."""
     deadline = time.monotonic() + timeout
     while True:
         try:
@@ -135,7 +136,7 @@ def watermarks(consumer, partition, timeout):
 
 
 def learn(consumer, topic):
-    """Has librdkafka ask who leads: without an assignment it keeps to what it was told before that leader died."""
+    """Forces a metadata refresh. Without an assignment, librdkafka keeps using a leader that has died."""
     try:
         consumer.list_topics(topic, timeout=5)
     except KafkaException as error:
@@ -144,7 +145,7 @@ def learn(consumer, topic):
 
 
 def read_all(bootstrap, topic, partition, timeout=30, **settings):
-    """All records of a partition up to its present end, as (offset, value), by a consumer with such settings."""
+    """Returns (offset, value) for all records up to the high watermark. `settings` are extra consumer configs."""
     consumer = Consumer({
         "bootstrap.servers": bootstrap, "group.id": "checker", "enable.auto.commit": False,
         "auto.offset.reset": "earliest", "enable.partition.eof": False, **settings,
@@ -168,8 +169,10 @@ def read_all(bootstrap, topic, partition, timeout=30, **settings):
 
 
 def check(bootstrap, loads, timeout=60, **settings):
-    """Compares what was acknowledged with what is there, read by a consumer with such settings; raises AssertionError
-    with all differences."""
+    """Compares the acknowledged records with the topic's contents, and raises AssertionError if they differ.
+
+    `settings` are extra consumer configs.
+    """
     problems = []
     counts = collections.Counter()
     topic = loads[0].topic
@@ -188,8 +191,8 @@ def check(bootstrap, loads, timeout=60, **settings):
             present = set(seen)
             for number, offset in load.acknowledged[partition].items():
                 if offset is None:
-                    # librdkafka acknowledges a batch whose answer it missed by the success of a later one: it is
-                    # there, and the client does not know where.
+                    # If librdkafka misses a batch's response, it infers success from a later batch. The record is in
+                    # the log, but the client does not know its offset.
                     counts["acknowledged without an offset"] += 1
                     if number not in present:
                         problems.append(f"{topic}-{partition}: {load.name}:{number} was acknowledged and is lost")

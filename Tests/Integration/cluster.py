@@ -1,7 +1,7 @@
-"""Real nodes as processes, for the tests that need a kernel: start, kill, stop, continue, restart.
+"""Runs nodes as real processes, for tests that start, kill, pause, resume and restart them.
 
-Everything lives below one directory and on ports from MARTLET_TEST_PORT_BASE, so that several runs do not
-meet. A node is ended by its own process id only.
+A cluster uses one temporary directory and ports from MARTLET_TEST_PORT_BASE upward, so that concurrent runs do not
+conflict. Signals are sent only to a node's own process ID.
 """
 
 import contextlib
@@ -25,7 +25,7 @@ PORT_BASE = int(os.environ.get("MARTLET_TEST_PORT_BASE", "29092"))
 
 
 class NodeFailed(Exception):
-    """A node ended, or did not become ready; carries the end of its log."""
+    """A node exited or did not become ready. The message includes the end of its log."""
 
 
 def run(*arguments, timeout=60, check=True, input=None, binary=BINARY):
@@ -40,7 +40,7 @@ def run(*arguments, timeout=60, check=True, input=None, binary=BINARY):
 
 @contextlib.contextmanager
 def many_descriptors():
-    """Lets this process open as many files as it may ever; answers with their number."""
+    """Temporarily raises this process's open file limit to the hard limit, and yields that limit."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     try:
@@ -60,7 +60,7 @@ def crc32c(data):
 
 
 def batch(records, count, attributes=0):
-    """A batch of so many encoded records, with its checksum; `attributes` name the codec."""
+    """Builds a record batch with its checksum from `count` encoded records. `attributes` selects the codec."""
     body = struct.pack(">hiqqqhii", attributes, count - 1, 1, 1, -1, -1, -1, count) + records
     return struct.pack(">qiibI", 0, len(body) + 9, -1, 2, crc32c(body)) + body
 
@@ -76,9 +76,9 @@ class Node:
         self.log = os.path.join(self.directory, "server.log")
         self.properties = properties
         self.process = None
-        # Another build, for upgrades.
+        # Upgrade tests replace this with another build.
         self.binary = BINARY
-        # What the server is started by, as `env NAME=VALUE`.
+        # A command prefix for starting the server, such as `env NAME=VALUE`.
         self.prefix = []
         os.makedirs(self.directory, exist_ok=True)
         self.write_config()
@@ -149,7 +149,10 @@ class Node:
 
 
 class Cluster:
-    """Nodes 1 to n, combined by default; formatted with one cluster id and started by `start`."""
+    """A cluster of nodes 1 to n, in combined mode by default.
+
+    `start` formats them with one cluster ID and starts them.
+    """
 
     def __init__(self, nodes=3, port_base=None, keep=False, **properties):
         self.port_base = port_base or PORT_BASE
@@ -206,7 +209,7 @@ class Cluster:
         return self
 
     def leader(self, topic, partition):
-        """Node number of the partition's leader, None if there is none."""
+        """Returns the node number of the partition's leader, or None if it has no leader."""
         from confluent_kafka.admin import AdminClient
 
         admin = AdminClient({"bootstrap.servers": self.bootstrap, "socket.timeout.ms": 3000})
@@ -215,7 +218,7 @@ class Cluster:
         return leader if leader >= 0 else None
 
     def controller(self):
-        """Node number of the active controller, as the nodes' own metrics say."""
+        """Returns the node number of the active controller according to the nodes' metrics, or None."""
         for node in self.nodes.values():
             if node.process is None or node.process.poll() is not None:
                 continue
@@ -238,7 +241,7 @@ class Cluster:
         return run(*arguments)
 
     def kill_and_restart(self, timeout=30):
-        """All nodes at once."""
+        """Kills all nodes, then restarts them and waits until they are ready."""
         for node in self.nodes.values():
             node.kill()
         for node in self.nodes.values():

@@ -1,4 +1,4 @@
-"""A load on a compacted topic that remembers the newest acknowledged value of each key, and its checker."""
+"""A workload for a compacted topic that tracks the latest acknowledged value of each key, and its checker."""
 
 import glob
 import os
@@ -12,7 +12,7 @@ from cluster import run
 
 
 class KeyedLoad:
-    """An idempotent acks=all producer, in a thread of its own, that writes ever newer values of the same keys."""
+    """An idempotent acks=all producer on its own thread that keeps overwriting a fixed set of keys."""
 
     def __init__(self, bootstrap, topic, keys=100, size=4000, rate=1500):
         self.topic = topic
@@ -62,7 +62,7 @@ class KeyedLoad:
         assert left == 0, f"{left} records neither acknowledged nor refused after {timeout} s"
 
     def check(self, found):
-        """`found` holds the last number of each key in a log."""
+        """Asserts that no acknowledged value was lost. `found` maps each key to its latest number in a log."""
         problems = [
             f"{key}: {number} was acknowledged, {found.get(key)} is the newest"
             for key, number in self.acknowledged.items()
@@ -71,12 +71,12 @@ class KeyedLoad:
 
 
 def newest_in(records):
-    """The last number of each key, of (key, value) pairs in the order of their offsets."""
+    """Returns the latest number of each key, given (key, value) pairs in offset order."""
     return {key.decode(): int(value.split(b":")[0]) for key, value in records}
 
 
 def newest_on_disk(directory):
-    """The same of the segment files of one replica whose node does not run; and how many records there are."""
+    """Reads the segment files of a stopped replica. Returns the latest number of each key and the record count."""
     found = {}
     last = -1
     count = 0
@@ -92,7 +92,7 @@ def newest_on_disk(directory):
 
 
 def wait_for_name(pattern, timeout=120):
-    """Waits until there is a file of such a name: a moment in the life of a log."""
+    """Waits until a file matches `pattern`, which shows that the log has reached a certain step of compaction."""
     deadline = time.monotonic() + timeout
     while not glob.glob(pattern):
         assert time.monotonic() < deadline, f"there was no {pattern} in {timeout} s"

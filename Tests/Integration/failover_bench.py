@@ -28,7 +28,7 @@ KINDS = {
 
 
 def rebalance(cluster):
-    """Leaders back to their preferred replicas, so that every node leads something."""
+    """Runs a preferred leader election, so that every node leads a partition."""
     from cluster import run
 
     run("leader-election", "--bootstrap-server", cluster.bootstrap, "--election-type", "preferred",

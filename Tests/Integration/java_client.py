@@ -1,6 +1,6 @@
-"""Programs on Kafka's own client, which is Java's: where its jars are, and how a program is started.
+"""Compiles and starts programs that use Kafka's Java client.
 
-`make java` brings the jars into the environment of Python. Programs are compiled once for each run of tests.
+`make java` installs the jars into the Python virtual environment. Programs are compiled once per test run.
 """
 
 import atexit
@@ -16,7 +16,7 @@ JARS = os.path.join(sys.prefix, "java")
 
 
 def lack():
-    """A reason to skip, None if programs can be run."""
+    """Returns the reason why Java programs cannot run on this machine, or None if they can."""
     if shutil.which("javac") is None:
         return "no Java compiler is installed"
     if not glob.glob(os.path.join(JARS, "kafka-clients-*.jar")):
@@ -35,6 +35,6 @@ def classes(folder):
 
 
 def command(folder, program):
-    """What starts a program of a folder; its arguments are to follow."""
-    # Short lives: the second compiler would not pay.
+    """Returns the command that starts `program` from `folder`. The caller appends the program's arguments."""
+    # The programs are too short-lived to benefit from the optimizing JIT compiler.
     return ["java", "-XX:TieredStopAtLevel=1", "-Xmx256m", "-cp", f"{JARS}/*:{classes(folder)}", program]

@@ -1,4 +1,4 @@
-"""A cluster in which everybody logs in: clients, brokers among themselves, and all of them at controllers."""
+"""A cluster that requires SASL authentication on client, inter-broker and controller connections."""
 
 import base64
 import json
@@ -10,7 +10,7 @@ from certificates import Certificates
 from cluster import Cluster, run
 
 PACKAGE = "org.apache.kafka.common.security"
-# Who nodes are to each other.
+# The user name and password with which nodes authenticate to each other.
 NODE = ("node", "node-secret")
 PASSWORDS = {"ann": "ann-secret", "bob": "bob=secret, with signs"}
 
@@ -29,7 +29,7 @@ def in_base64(data):
 
 
 class TokenGiver:
-    """Signs tokens with a key of its own, as an identity provider does."""
+    """A fake identity provider that signs JWTs with its own key."""
 
     def __init__(self, directory):
         self.key = os.path.join(directory, "token-key.pem")
@@ -51,7 +51,7 @@ class TokenGiver:
 
 
 class LoginCluster(Cluster):
-    """Clients log in by any mechanism, nodes by `mechanism`; over TLS if that is wanted."""
+    """A cluster in which clients may use any SASL mechanism and nodes use `mechanism`. `encrypted` adds TLS."""
 
     def __init__(self, nodes=3, mechanism="PLAIN", encrypted=False, **properties):
         self.protocol = "SASL_SSL" if encrypted else "SASL_PLAINTEXT"
@@ -92,7 +92,7 @@ class LoginCluster(Cluster):
             run("storage", "format", "-t", self.cluster_id, "-c", node.config, "--ignore-formatted", *passwords)
 
     def properties(self, user="ann", password=None, mechanism="PLAIN"):
-        """A file of client properties, as tools take it by --command-config."""
+        """Writes a client properties file for the tools' --command-config option, and returns its path."""
         jaas = scram if mechanism.startswith("SCRAM") else plain
         path = os.path.join(self.directory, f"{user}-{mechanism}-{abs(hash(password))}.properties")
         with open(path, "w") as file:

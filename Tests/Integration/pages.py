@@ -1,4 +1,4 @@
-"""Pages whose commands are run as they stand, word for word but for ports and directories."""
+"""Runs the commands in documentation pages verbatim, except for ports and directories."""
 
 import os
 import re
@@ -12,17 +12,17 @@ import unittest
 
 from cluster import BINARY, PORT_BASE, ROOT
 
-# Clear of the ports of `Cluster`, and with the distances of `martlet up`.
+# The base port for pages. It avoids the ports of `Cluster` and leaves room for the port offsets of `martlet up`.
 BASE = PORT_BASE + 300
 LIMIT = 60
 
 
-# A line before a block that no test can run, with the reason.
+# Marks the following code block as one that tests cannot run, and gives the reason.
 NOT_RUN = re.compile(r"<!-- not run: (.{10,}) -->")
 
 
 class Block(typing.NamedTuple):
-    """Fenced commands, and what stands behind them as their output."""
+    """A fenced block of shell commands, and the expected output that follows it on the page."""
 
     heading: str
     script: str
@@ -30,7 +30,7 @@ class Block(typing.NamedTuple):
 
 
 def play(page):
-    """The blocks of a page in turn, but for those marked as not run."""
+    """Returns the command blocks of a page in order, except those marked as not run."""
     found, fence, kind, heading, before = [], None, "", "", ""
     with open(os.path.join(ROOT, page)) as file:
         for line in file.read().splitlines():
@@ -52,7 +52,7 @@ def play(page):
 
 
 def blocks(page):
-    """The commands of a page that are run, by the heading they stand under."""
+    """Returns the runnable scripts of a page, grouped by heading."""
     found = {}
     for block in play(page):
         found.setdefault(block.heading, []).append(block.script)
@@ -60,20 +60,20 @@ def blocks(page):
 
 
 def on_our_ports(text):
-    """The ports that the pages name moved to this run's, with the distances that they have."""
+    """Shifts the ports in `text` into this test run's range, keeping their relative offsets."""
     text = re.sub(r"\b8080\b", str(BASE + 95), text)
     return re.sub(r"\b(9[0-6]\d\d|1009\d)\b", lambda port: str(BASE + int(port[0]) - 9092), text)
 
 
 class Page(unittest.TestCase):
-    """A page whose commands are run in a directory of their own."""
+    """A base class for tests that run a page's commands in a temporary directory."""
 
     def setUp(self):
         scratch = tempfile.TemporaryDirectory(prefix="martlet-readme-")
         self.addCleanup(scratch.cleanup)
         self.directory = scratch.name
-        # What pages find in a clone: `export PATH=$PWD/.build/release:$PWD/.venv/bin:$PATH` finds the binary
-        # under test and this interpreter.
+        # Imitate a clone of the repository, so that `export PATH=$PWD/.build/release:$PWD/.venv/bin:$PATH` finds the
+        # binary under test and this interpreter.
         os.makedirs(os.path.join(self.directory, ".build", "release"))
         os.symlink(BINARY, os.path.join(self.directory, ".build", "release", "martlet"))
         os.symlink(sys.prefix, os.path.join(self.directory, ".venv"))
@@ -81,7 +81,7 @@ class Page(unittest.TestCase):
         self.path = "export PATH=$PWD/.build/release:$PATH\n"
 
     def background(self, arguments, **more):
-        """Starts a process group that ends with the test; answers with its process and its output's path."""
+        """Starts a process group that is killed when the test ends. Returns the process and its output file's path."""
         output = os.path.join(self.directory, "output")
         with open(output, "wb") as file:
             process = subprocess.Popen(
@@ -89,7 +89,7 @@ class Page(unittest.TestCase):
                 start_new_session=True, **more)
 
         def end():
-            # The group may have members left when its first process has ended.
+            # The group may still have members after its first process has exited.
             try:
                 os.killpg(process.pid, signal.SIGKILL)
             except ProcessLookupError:
@@ -109,7 +109,7 @@ class Page(unittest.TestCase):
             time.sleep(0.02)
 
     def shell(self, script, timeout=LIMIT, **more):
-        # From a file: a command line with all of it would be found by the pages' own pgrep.
+        # Run the script from a file. On the command line, its text would match the pgrep commands in the pages.
         path = os.path.join(self.directory, "commands")
         with open(path, "w") as file:
             file.write(script)
@@ -120,7 +120,7 @@ class Page(unittest.TestCase):
         return done.stdout
 
     def up(self, base, *more, directory=None):
-        """Runs `martlet up` and returns its process once the cluster serves."""
+        """Runs `martlet up` and returns its process once the cluster is ready."""
         directory = directory or os.path.join(self.directory, f"up-{base}")
         process, output = self.background(
             [BINARY, "up", "--base-port", str(base), "--dir", directory, *more])

@@ -1,4 +1,7 @@
-"""What strangers send and operators get wrong: an answer or an end, words that help, and nobody else harmed."""
+"""Tests invalid network input and operator mistakes.
+
+The node must respond or close the connection, give a helpful message, and keep serving other clients.
+"""
 
 import contextlib
 import ctypes
@@ -19,16 +22,16 @@ from confluent_kafka import Producer
 
 from cluster import BINARY, Cluster, crc32c, many_descriptors, run
 
-# What a peer does wrong is logged once in ten seconds for each kind of fault and host, so each test comes
-# from a host of its own. All of 127/8 is this machine.
+# The node logs a peer's error once per ten seconds for each error kind and host, so each test uses its own source
+# address. All of 127/8 is loopback.
 GARBAGE, TLS, HTTP, LENGTH, FLOOD, SILENCE, VERSION = (f"127.0.7.{n}" for n in range(1, 8))
 
-# Seconds after which a silent connection ends, where that is tested.
+# The idle connection timeout in seconds, for the test of that timeout.
 IDLE = 2
 
 
 class Visits(unittest.TestCase):
-    """One node, and a client of it that must not notice what others do."""
+    """A base class with one node and a well-behaved producer that bad input from other clients must not affect."""
 
     settings = {}
 
@@ -52,7 +55,7 @@ class Visits(unittest.TestCase):
         del self.producer
 
     def witness(self):
-        """Another client writes and is answered."""
+        """Asserts that the well-behaved producer can still write a record."""
         errors = []
         self.producer.produce("orders", b"unharmed", on_delivery=lambda error, _: errors.append(error and str(error)))
         self.assertEqual(self.producer.flush(10), 0)
@@ -63,7 +66,7 @@ class Visits(unittest.TestCase):
             ("127.0.0.1", self.node.port), timeout=10, source_address=(host, 0))
 
     def refused(self, host, sent, limit=10):
-        """Sends, and waits for the end of the connection; answers with what came before it."""
+        """Sends `sent`, waits until the node closes the connection, and returns the bytes received."""
         with contextlib.closing(self.connect(host)) as peer:
             peer.settimeout(limit)
             came = b""
@@ -81,14 +84,14 @@ class Visits(unittest.TestCase):
 
     def one_line(self, host, *words):
         deadline = time.monotonic() + 5
-        # The line follows the end of the connection.
+        # The node logs the line after it closes the connection.
         while not (lines := self.lines(host)) and time.monotonic() < deadline:
             time.sleep(0.01)
         self.assertEqual(len(lines), 1, "".join(lines))
         for word in words:
             self.assertIn(word, lines[0])
 
-    # The server's process as the kernel sees it.
+    # Resource usage and limits of the server process, as reported by the kernel.
 
     def resident(self):
         with open(f"/proc/{self.node.process.pid}/statm") as file:
@@ -102,12 +105,12 @@ class Visits(unittest.TestCase):
 
 
 class Strangers(Visits):
-    """Bytes that no client of Kafka sends, while another client works."""
+    """Tests bytes that no Kafka client would send, while another client keeps producing."""
 
     def test_garbage_closes_the_connection(self):
         chance = random.Random(1)
         for size in (1, 4, 8, 14, 100, 5000):
-            # A true length, so that it is the request that is garbage.
+            # Use a valid length prefix, so that only the request itself is malformed.
             body = chance.randbytes(size)
             self.assertEqual(self.refused(GARBAGE, struct.pack(">i", size) + body), b"")
         self.one_line(GARBAGE, "requestRefused")
@@ -121,7 +124,7 @@ class Strangers(Visits):
                 with contextlib.closing(self.connect(VERSION)) as peer:
                     peer.settimeout(10)
                     peer.sendall(struct.pack(">i", len(body)) + body)
-                    # An answer or an end: whatever it was taken for, it is not left without.
+                    # However the node parses the request, it should respond or close the connection.
                     with contextlib.suppress(ConnectionResetError, TimeoutError):
                         peer.shutdown(socket.SHUT_WR)
                         peer.recv(4)
@@ -174,7 +177,7 @@ class Strangers(Visits):
         self.assertLessEqual(len(self.lines(FLOOD)), 1)
 
 class Silence(Visits):
-    """Who says nothing is shown out."""
+    """Tests that the node closes idle connections."""
 
     settings = {"connections_max_idle_ms": IDLE * 1000}
 
@@ -189,21 +192,24 @@ class Silence(Visits):
 
 
 def tree(directory):
-    """Every path below `directory` with what it holds."""
+    """Maps every path under `directory` to a hash of its contents."""
     found = {}
     for place, names, files in os.walk(directory):
         for name in names:
             found[os.path.relpath(os.path.join(place, name), directory)] = "directory"
         for name in files:
             path = os.path.join(place, name)
-            # A node that runs renames its checkpoints meanwhile.
+            # A running node may rename its checkpoint files during the walk.
             with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
                 found[os.path.relpath(path, directory)] = hashlib.sha256(file.read()).hexdigest()
     return found
 
 
 class Start(unittest.TestCase):
-    """A node that cannot start says why and what helps, ends with 1, and leaves the disk as it was."""
+    """A base class for startup failures.
+
+    The node must print the cause and a remedy, exit with status 1, and leave its files unchanged.
+    """
 
     def setUp(self):
         self.cluster = Cluster(1)
@@ -212,7 +218,7 @@ class Start(unittest.TestCase):
         self.data = self.node.properties["log.dirs"]
 
     def use(self):
-        """A first life, so that there is something to damage."""
+        """Runs the node once and creates a topic, so that the log directory contains data."""
         self.cluster.start()
         self.cluster.create_topic("orders", 2, 1)
         self.assertEqual(self.node.terminate(), 0)
@@ -233,7 +239,7 @@ class Start(unittest.TestCase):
 
 
 class WrongStarts(Start):
-    """Wrong settings, directories and ports."""
+    """Tests startup with invalid settings, directories and ports."""
 
     def test_a_wrong_value_is_named_with_what_is_allowed(self):
         self.cluster.format()
@@ -266,7 +272,7 @@ class WrongStarts(Start):
         self.assert_refused(missing, command=[BINARY, "server-start", missing])
         with open(missing, "wb") as file:
             file.write(b"\xff\xfe\x00node.id=1")
-        # Every byte is a character to Java: this is another key.
+        # Like Java's properties parser, the node accepts any byte as a character, so this file sets an unknown key.
         self.assert_refused("process.roles", "node.id", command=[BINARY, "server-start", missing])
 
     def test_a_directory_that_is_not_formatted(self):
@@ -286,7 +292,7 @@ class WrongStarts(Start):
         self.node.write_config()
         self.assert_refused(other, identity, self.cluster.cluster_id)
         self.assertEqual(tree(other), before)
-        # Formatting anew does not take it over either.
+        # Formatting with the other cluster ID also fails and changes nothing.
         before = tree(self.data)
         done = run(
             "storage", "format", "-t", identity, "-c", self.node.config, "--ignore-formatted",
@@ -348,7 +354,7 @@ class WrongStarts(Start):
         self.assert_refused("meta.properties", "version 2")
         with open(path, "w") as file:
             file.write(old)
-        # Formatted at a level of metadata.version that is yet to come.
+        # Simulate a directory that was formatted with a future metadata.version.
         path = os.path.join(self.data, "bootstrap.checkpoint")
         with open(path, "rb") as file:
             batches = bytearray(file.read())
@@ -366,7 +372,7 @@ class WrongStarts(Start):
 
 @unittest.skipUnless(os.geteuid() == 0, "mounting takes root")
 class WrongDisks(Start):
-    """A disk of the node's own, full or not to be written on."""
+    """Tests startup and formatting on a dedicated file system that is full or read-only."""
 
     def setUp(self):
         super().setUp()
@@ -392,7 +398,7 @@ class WrongDisks(Start):
         self.mount(None, remount | (readonly if is_read_only else 0), b"")
 
     def fill(self):
-        """Leaves no byte."""
+        """Fills the file system to the last byte."""
         with open(os.path.join(self.disk, "filler"), "ab", buffering=0) as file:
             piece = b"\0" * 65536
             while piece:
@@ -407,7 +413,8 @@ class WrongDisks(Start):
         self.assert_refused(self.data, "ead-only")
 
     def test_a_full_disk(self):
-        # One that has run before starts on the room it keeps for itself, and serves reads (test_disk).
+        # This is a first start. A node that has run before starts with its reserved disk space and serves reads (see
+        # test_disk).
         self.cluster.format()
         self.fill()
         self.assert_refused(self.data, "full disk", "make room")

@@ -1,4 +1,4 @@
-"""Compaction of live logs: kills in the middle, the offsets of groups, and its rate."""
+"""Tests compaction of live logs: kills during compaction, the offsets topic, and the cleaner's I/O throttle."""
 
 import os
 import re
@@ -31,7 +31,7 @@ class Compaction(unittest.TestCase):
         self.addCleanup(self.cluster.stop)
         self.cluster.start()
         node = self.cluster.nodes[1]
-        # Two logs, on whichever loops: the rate is the node's.
+        # The throttle applies to the whole node, whichever event loops own the two logs.
         for topic in ("one", "two"):
             self.cluster.create_topic(
                 topic, 1, 1, cleanup_policy="compact", segment_bytes=1 << 20, min_cleanable_dirty_ratio=0.01)
@@ -51,7 +51,7 @@ class Compaction(unittest.TestCase):
         seen = time.monotonic() - began
         found = line.findall(node.tail(10_000))
         size = sum(int(read) + int(written) for _, read, written in found)
-        # The last piece of each is paid for afterwards.
+        # The throttle delays after the I/O, so allow for the last chunk of each log.
         self.assertGreater(size, 4_000_000)
         self.assertGreater(seen, (size - 2 * (2 << 20)) / rate)
         print(f"{size / 1e6:.1f} MB in {seen:.1f} s ... ", end="", flush=True)
@@ -66,7 +66,7 @@ class Compaction(unittest.TestCase):
         self.assertIn("kafka_log_logcleanermanager_max_dirty_percent", told)
 
     def test_the_offsets_of_groups(self):
-        """`__consumer_offsets` is compacted while groups commit, and its leader dies."""
+        """Committed offsets survive compaction of `__consumer_offsets` during commits, and the loss of its leader."""
         self.cluster = Cluster(
             3, log_cleaner_backoff_ms=20, log_flush_offset_checkpoint_interval_ms=100,
             log_cleaner_min_cleanable_ratio=0.01, offsets_topic_num_partitions=1,
@@ -97,7 +97,7 @@ class Compaction(unittest.TestCase):
         commit(20)
         self.cluster.nodes[leader].start()
         self.cluster.nodes[leader].wait_ready()
-        # Whoever loads the group from the compacted log finds the last of each partition.
+        # A coordinator that loads the group from the compacted log finds the latest offset of each partition.
         wanted = {number: last * 1000 + number for number in range(100)}
         for victim in self.cluster.nodes:
             if self.cluster.leader("__consumer_offsets", 0) == victim:
@@ -123,7 +123,7 @@ class Compaction(unittest.TestCase):
         self.addCleanup(consumer.close)
         return consumer
 
-    # What a coordinator that has just gone, or is just coming, answers.
+    # Retriable errors that occur while the coordinator fails over or loads.
     MOVING = (
         KafkaError.NOT_COORDINATOR, KafkaError.COORDINATOR_NOT_AVAILABLE, KafkaError.COORDINATOR_LOAD_IN_PROGRESS,
         KafkaError._TRANSPORT, KafkaError._TIMED_OUT, KafkaError._WAIT_COORD, KafkaError.REQUEST_TIMED_OUT,
@@ -156,7 +156,7 @@ class Compaction(unittest.TestCase):
         self.begin()
         for turn in range(9):
             number = turn % 3 + 1
-            # The last are all nodes at once.
+            # The last three rounds kill all nodes at the same time.
             victims = [number] if turn < 6 else [1, 2, 3]
             name = "*.swap" if turn % 2 else "*.cleaned"
             wait_for_name(os.path.join(self.directory(number), name))

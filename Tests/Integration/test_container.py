@@ -1,4 +1,7 @@
-"""What a container runs, without the container: a node from an environment, as the image apache/kafka takes it."""
+"""Tests the container entry point without a container.
+
+The node is configured through environment variables, as in the apache/kafka image.
+"""
 
 import os
 import shutil
@@ -105,7 +108,7 @@ class Container(unittest.TestCase):
     def test_a_node_starts_stops_in_order_and_keeps_its_records(self):
         environment = self.environment(CLUSTER_ID="abcdefghijklmnopqrstuv", KAFKA_NUM_PARTITIONS="3")
         first = self.start(environment)
-        # What Testcontainers wait for.
+        # Testcontainers waits for this log line.
         self.assertRegex(self.log(), r"(?m)^.*Transitioning from RECOVERY to RUNNING.*$")
         run("topics", *self.servers(), "--create", "--topic", "kept")
         run("console-producer", *self.servers(), "--topic", "kept", input="one\ntwo\n")

@@ -1,4 +1,7 @@
-"""Bits that flip on the disk: found, and repaired from a replica that is whole; else told once, plainly."""
+"""Tests on-disk corruption.
+
+A node must detect it and repair it from an intact replica, or else report it once and clearly.
+"""
 
 import glob
 import os
@@ -17,7 +20,7 @@ MIB = 1 << 20
 
 
 def flip(path, at=None):
-    """Flips one bit in the middle of a file, or at a place of it."""
+    """Flips one bit at byte position `at`, or in the middle of the file by default."""
     with open(path, "r+b") as file:
         file.seek(0, os.SEEK_END)
         place = file.tell() // 2 if at is None else at
@@ -30,7 +33,7 @@ def flip(path, at=None):
 
 
 def forge(path):
-    """Changes the last byte of a file's first batch, and has its checksum fit."""
+    """Changes the last byte of a file's first batch, and recomputes the checksum so that the batch looks valid."""
     with open(path, "r+b") as file:
         head = file.read(12)
         batch = bytearray(head + file.read(struct.unpack(">i", head[8:])[0]))
@@ -90,12 +93,12 @@ class Damage(unittest.TestCase):
         self.begin(log_scrub_interval_ms=500, log_scrub_io_max_bytes_per_second=100 * MIB)
         self.cluster.create_topic("orders", 1, 3, segment_bytes=MIB)
         self.write("orders")
-        # The last is the open segment, whose index is not on the disk yet.
+        # The last entry is the active segment, whose index is not on disk yet.
         places = [("log", 0), ("index", 0), ("timeindex", 0), ("log", 50)]
         whole = {place: self.contents(self.cluster.leader("orders", 0), "orders", *place)
                  for place in places}
         repairs = dict.fromkeys(self.cluster.nodes, 0)
-        # A hole in a log and a wrong entry in an index, of the leader and of a follower.
+        # Corrupt each log and index file, first on the leader and then on a follower.
         for kind, base in places:
             for is_leader in (True, False):
                 leader = self.cluster.leader("orders", 0)
@@ -126,7 +129,7 @@ class Damage(unittest.TestCase):
         path = self.file(leader, "orders", "log")
         flip(path)
         self.wait_for(leader, "segmentDamaged partition=orders-0", timeout=60)
-        # Unchecked by the client, as librdkafka does it unless told otherwise.
+        # The consumer does not verify checksums, which is librdkafka's default.
         deadline = time.monotonic() + 60
         is_filled = False
         while not is_filled:
@@ -139,7 +142,10 @@ class Damage(unittest.TestCase):
         self.wait_until_in_sync("orders")
 
     def begin_cold(self):
-        """A leader with a flipped bit a few batches behind the first one that is not in memory: where, what was there."""
+        """Corrupts a segment on the leader a few batches after its start, and evicts it from the page cache.
+
+        Returns the leader and the segment's original contents.
+        """
         self.begin(log_scrub_interval_ms=-1)
         self.cluster.create_topic("orders", 1, 3, segment_bytes=MIB)
         self.write("orders", 60)
@@ -152,11 +158,12 @@ class Damage(unittest.TestCase):
         return leader, whole
 
     def test_damage_is_found_by_who_reads_what_is_not_in_memory(self):
-        # A megabyte at once, and a batch at a time: then a kernel that reads ahead has the damage in memory first.
+        # Fetch one megabyte at a time, and then one batch at a time. In the second case, kernel readahead loads the
+        # corrupt batch into the page cache before it is fetched.
         for settings in ({}, {"max.partition.fetch.bytes": 1_000}):
             with self.subTest(settings):
                 leader, whole = self.begin_cold()
-                # The client checks nothing itself, and must not be sent the damage.
+                # The client does not verify checksums, so the broker must not send the corrupt batch.
                 records = read_all(self.cluster.bootstrap, "orders", 0, timeout=60, **settings)
                 self.assertEqual([value for _, value in records],
                                  [b"%d:" % number + bytes(100_000) for number in range(60)])
@@ -207,7 +214,7 @@ class Damage(unittest.TestCase):
         self.assertEqual(self.metric(number, "martlet_log_differing_segments"), 1)
 
     def wait_for_rounds(self, number):
-        """Waits until the scrubber has gone over all a few times more."""
+        """Waits until the scrubber has completed a few more passes over all logs."""
         read = self.metric(number, "martlet_log_scrubbed_bytes_total")
         deadline = time.monotonic() + 30
         while self.metric(number, "martlet_log_scrubbed_bytes_total") < read + 20 * MIB:
@@ -221,7 +228,7 @@ class Damage(unittest.TestCase):
         self.cluster.create_topic("alone", 1, 1, segment_bytes=MIB)
         self.write("alone")
         path = self.file(1, "alone", "log")
-        # Inside of a record, not in the header of its batch: what follows can be read.
+        # Corrupt a record rather than the batch header, so that the following batches remain readable.
         flip(path, os.path.getsize(path) // 2 + 50_000)
         self.wait_for(1, "segmentNotRepaired partition=alone-0")
         self.wait_for_rounds(1)
@@ -230,7 +237,7 @@ class Damage(unittest.TestCase):
         self.assertEqual(text.count("segmentNotRepaired"), 1)
         self.assertIn(f"file={path}", text)
         self.assertEqual(self.metric(1, "martlet_log_damaged_segments"), 1)
-        # Readers of that batch are told; all others are served, and writes go on.
+        # Fetches of the corrupt batch return an error. Other fetches and writes still succeed.
         self.write("alone", 5, first=60)
         hole = int(re.search(r"segmentNotRepaired .*from=(\d+)", text).group(1))
         for first, last in ((0, hole - 1), (hole + 1, 64)):
@@ -244,7 +251,7 @@ class Damage(unittest.TestCase):
         message = self.reader(hole).poll(30)
         self.assertIsNotNone(message, "a reader of the hole hangs")
         self.assertEqual(message.error().code(), KafkaError.INVALID_MSG)
-        # Nobody can tell a share group to go on behind it: it does so by itself.
+        # A share consumer cannot seek past the corrupt batch, so the broker skips it automatically.
         place = ["--bootstrap-server", self.cluster.bootstrap]
         run("configs", *place, "--alter", "--entity-type", "groups", "--entity-name", "sharers",
             "--add-config", "share.auto.offset.reset=earliest")
@@ -291,18 +298,18 @@ class Damage(unittest.TestCase):
         self.wait_until_in_sync("states")
         self.cluster.nodes[2].kill()
         self.assertEqual(self.numbers("orders"), list(range(30)))
-        # What is left of one key, the newest value among it.
+        # The records of the single key that survive compaction end with its latest value.
         self.assertEqual(self.numbers("states")[-1], 29)
         self.cluster.nodes[2].start()
         self.cluster.nodes[2].wait_ready()
-        # What says who a node is, and what it has voted for, is not guessed.
+        # The node refuses to start rather than guess its identity or its vote.
         for name in ("meta.properties", "__cluster_metadata-0/quorum-state"):
             node.terminate()
             path = os.path.join(data, name)
             with open(path, "rb") as file:
                 before = file.read()
             damaged = bytearray(before)
-            # The first byte of what tells its version.
+            # Corrupt the name of the version field.
             damaged[before.index(b"ersion")] ^= 4
             with open(path, "wb") as file:
                 file.write(damaged)
@@ -329,7 +336,7 @@ class Damage(unittest.TestCase):
         path = sorted(glob.glob(snapshots))[-1]
         with open(path, "rb") as file:
             whole = file.read()
-        # The header, a checksum, the records, the footer.
+        # Corrupt the header, a checksum, the records and the footer in turn.
         for place in (5, 18, len(whole) // 2, len(whole) - 1):
             flip(path, place)
             node.start()
@@ -342,7 +349,7 @@ class Damage(unittest.TestCase):
         node.start()
         self.assertNotEqual(node.process.wait(20), 0, "a snapshot without its end was believed")
         self.assertIn(f"{path} is damaged", node.tail(5))
-        # What the node advises: the others are whole, and have it copy from them.
+        # Follow the advice in the error message. The node then copies the metadata from the intact voters.
         self.assertIn("move the directory away", node.tail(5))
         os.rename(directory, os.path.join(self.cluster.directory, "away"))
         node.start()
@@ -370,14 +377,14 @@ class Damage(unittest.TestCase):
             self.assertEqual(os.path.getsize(path), len(whole))
         said = re.search(r"\((truncate -s \d+ .*?)\)", node.tail(5)).group(1)
         topics = ("topics", "--bootstrap-server", self.cluster.bootstrap, "--list")
-        # A copy is put back, of which the last write is torn.
+        # Restore a backup whose last write is torn.
         with open(path, "wb") as file:
             file.write(whole[:-1])
         node.start()
         node.wait_ready()
         self.assertEqual(run(*topics).stdout.split(), ["orders", "states"])
         self.assertEqual(node.terminate(), 0)
-        # Nobody has a copy.
+        # Without a backup, run the truncate command from the error message.
         flip(path, whole.index(b"orders"))
         subprocess.run(said.split(), check=True)
         node.start()
@@ -400,13 +407,16 @@ class Damage(unittest.TestCase):
             time.sleep(0.05)
 
     def test_what_was_compacted_comes_whole_from_the_leader(self):
-        """Where nobody can tell what a follower had kept, its leader's records in the hole alone would bring back what
-        is deleted: their tombstones are gone."""
+        """A follower with a corrupt compacted log replaces the whole log with a copy of the leader's.
+
+        The follower cannot know which records the corrupt range held. Copying only that range from the leader would
+        resurrect deleted keys, because the follower has already removed their tombstones.
+        """
         self.cluster = Cluster(
             2, log_cleaner_backoff_ms=100, log_flush_offset_checkpoint_interval_ms=100,
             log_scrub_interval_ms=500, log_scrub_io_max_bytes_per_second=100 * MIB)
         self.addCleanup(self.cluster.stop)
-        # It keeps everything.
+        # The leader does not compact, so it keeps every record.
         self.cluster.nodes[1].write_config(log_cleaner_enable="false")
         self.cluster.start()
         configs = {
@@ -426,7 +436,10 @@ class Damage(unittest.TestCase):
             self.assertEqual(producer.flush(30), 0)
 
         def kept():
-            """Once compaction has nothing more to do: a segment that is being replaced has no file for a moment."""
+            """Returns the follower's log contents once compaction is idle.
+
+            A segment briefly has no file while it is being replaced.
+            """
             directory = os.path.dirname(self.file(2, "states", "log"))
             seen, since = None, 0
             while not seen or time.monotonic() - since < 1:
@@ -434,7 +447,7 @@ class Damage(unittest.TestCase):
                     with os.scandir(directory) as entries:
                         found = sorted((entry.name, entry.inode()) for entry in entries)
                 except FileNotFoundError:
-                    found = None  # The directory itself is replaced.
+                    found = None  # The directory itself is being replaced.
                 if found != seen:
                     seen, since = found, time.monotonic()
                 time.sleep(0.05)
@@ -455,7 +468,7 @@ class Damage(unittest.TestCase):
         fill()
         producer.produce("states", None, b"gone", partition=0)
         compact_until(lambda data: b"gone" not in data)
-        # Where the second batch begins, its length included.
+        # Overwrite the start of the second batch, including its length field.
         path = self.file(2, "states", "log")
         with open(path, "r+b") as file:
             size = struct.unpack(">i", file.read(12)[8:])[0]
@@ -465,7 +478,7 @@ class Damage(unittest.TestCase):
             os.fsync(file.fileno())
         self.wait_for(2, "replicaMoved partition=states-0", timeout=60)
         self.assertEqual(self.metric(2, "martlet_log_damaged_segments"), 0)
-        # With its leader's tombstone, or with neither.
+        # The deleted key either arrives with the leader's tombstone or is absent, so compaction removes it again.
         compact_until(lambda data: b"gone" not in data)
         data = kept()
         self.assertEqual([key for key in (b"one", b"two", b"three") if key not in data], [])

@@ -1,4 +1,4 @@
-"""A node that may open few files: neither logs nor connections use them up."""
+"""Tests a node with a low open file limit. Neither logs nor connections may exhaust its file descriptors."""
 
 import contextlib
 import json
@@ -16,7 +16,7 @@ from checker import read_all
 from cluster import Cluster, batch, many_descriptors, run
 
 PARTITIONS = 300
-# One for each log, and some more.
+# One file descriptor per log, plus some spare.
 ENOUGH = 500
 TOO_FEW = 250
 DAY = 86_400_000
@@ -37,7 +37,7 @@ class Descriptors(unittest.TestCase):
         self.addCleanup(delattr, self, "producer")
 
     def send(self, records):
-        """All are acknowledged, and no node has an error to tell."""
+        """Produces the records, and asserts that all are acknowledged and that no node logs an error."""
         outcomes = []
         for record in records:
             self.producer.produce("many", **record, on_delivery=lambda error, _: outcomes.append(error))
@@ -79,7 +79,7 @@ class Descriptors(unittest.TestCase):
             time.sleep(0.05)
 
     def has_checkpoint(self, offset):
-        """Whether the checkpoint file knows all logs to be synced up to there."""
+        """Returns whether the checkpointed recovery point of every partition equals `offset`."""
         path = os.path.join(self.node.properties["log.dirs"], "recovery-point-offset-checkpoint")
         if not os.path.exists(path):
             return False
@@ -118,7 +118,10 @@ class Descriptors(unittest.TestCase):
         self.assert_each_has(b"first", b"second")
 
     def write_segments(self):
-        """More than there are descriptors: records that lie more than a week apart get one each."""
+        """Writes more segments than the node has file descriptors.
+
+        Timestamps more than a week apart make each record roll a new segment.
+        """
         values = [b"%d" % number for number in range(2 * TOO_FEW)]
         self.send({"value": value, "partition": 0, "timestamp": 8 * DAY * (int(value) + 1)} for value in values)
         return values
@@ -145,7 +148,7 @@ class Descriptors(unittest.TestCase):
         values = self.write_segments()
         names = os.listdir(os.path.join(self.node.properties["log.dirs"], "many-0"))
         self.assertEqual(sum(name.endswith(".log") for name in names), len(values))
-        # Before the checkpoint file knows of them: all are recovered.
+        # Kill the node before it checkpoints the recovery point, so that it must recover every segment.
         self.node.kill()
         self.start_again()
         self.assertEqual([value for _, value in read_all(self.cluster.bootstrap, "many", 0)], values)
@@ -173,7 +176,7 @@ class Descriptors(unittest.TestCase):
 
         self.assertEqual(error_of_produce(3), 0)
         resource.prlimit(pid, resource.RLIMIT_NOFILE, (len(os.listdir(f"/proc/{pid}/fd")) + 8, ENOUGH))
-        # The node learns of its limit when somebody connects.
+        # The node notices the new limit when it accepts a connection.
         with socket.create_connection(address, timeout=30) as refused:
             self.assertEqual(refused.recv(1), b"")
         not_leader, storage_error = 6, 56

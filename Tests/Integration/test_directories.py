@@ -1,4 +1,4 @@
-"""Several log directories: where replicas lie, and what happens when one directory fails (KIP-112, 858)."""
+"""Tests multiple log directories: replica placement, and the failure of one directory (KIP-112, KIP-858)."""
 
 import fcntl
 import glob
@@ -18,19 +18,19 @@ from cluster import Cluster, run
 from compacted import KeyedLoad, newest_on_disk
 from test_disk import REFUSED, SmallDisk
 
-# FS_IOC_SHUTDOWN of ext4: nothing more is read or written, as of a disk that is gone.
+# ext4's FS_IOC_SHUTDOWN ioctl. All later reads and writes fail, as if the disk had been removed.
 SHUTDOWN = 0x8004587D
 NO_LOG_FLUSH = 2
 
 
 class Connection:
-    """Frames of the protocol, as bytes."""
+    """A connection that sends and receives raw Kafka protocol frames."""
 
     def __init__(self, host, port):
         self.socket = socket.create_connection((host, port), timeout=20)
 
     def ask(self, api, version, body):
-        """Sends a request with a header of version 1; answers what follows the correlation id."""
+        """Sends a request with header version 1, and returns the response bytes after the correlation ID."""
         header = struct.pack(">hhi", api, version, 1) + text("test")
         self.socket.sendall(struct.pack(">i", len(header) + len(body)) + header + body)
         size = struct.unpack(">i", self.read(4))[0]
@@ -64,7 +64,7 @@ class FailingDisk(SmallDisk):
             os.close(descriptor)
 
     def turn_read_only(self):
-        """What ext4 does to itself when it finds its journal broken."""
+        """Aborts the file system, as ext4 does when it detects a corrupt journal."""
         subprocess.run(["mount", "-o", "remount,abort", self.directory], check=False)
 
     def repair(self):
@@ -73,10 +73,10 @@ class FailingDisk(SmallDisk):
 
 
 class Directories(unittest.TestCase):
-    """What all tests of several directories need."""
+    """A base class for tests with multiple log directories."""
 
     def begin(self, nodes, names, disks=(), **settings):
-        """Nodes with log directories `names`; node 1 has those of `disks` on disks of their own."""
+        """Starts nodes with the log directories `names`. On node 1, those in `disks` get their own file systems."""
         self.cluster = Cluster(nodes, **settings)
         self.addCleanup(self.cluster.stop)
         for node in self.cluster.nodes.values():
@@ -104,7 +104,7 @@ class Directories(unittest.TestCase):
         return load
 
     def log_dirs(self, *brokers):
-        """Of each broker and directory name: its error and its replicas' names with their sizes."""
+        """Maps (broker, directory name) to the directory's error and its replicas by name."""
         chosen = ["--broker-list", ",".join(map(str, brokers))] if brokers else []
         done = run("log-dirs", "--bootstrap-server", self.cluster.bootstrap, "--describe", *chosen)
         lines = done.stdout.splitlines()
@@ -118,7 +118,7 @@ class Directories(unittest.TestCase):
         return found
 
     def describe(self, topic):
-        """Of each partition: its leader, replicas and in-sync replicas."""
+        """Maps each partition to its leader, replicas and ISR."""
         shown = run("topics", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--topic", topic)
         found = {}
         for line in shown.stdout.splitlines():
@@ -132,7 +132,7 @@ class Directories(unittest.TestCase):
         return found
 
     def alter(self, path, topic, *partitions):
-        """Asks node 1; answers the error codes by partition."""
+        """Sends AlterReplicaLogDirs to node 1, and returns the error code of each partition."""
         connection = Connection("127.0.0.1", self.node.port)
         try:
             body = struct.pack(">i", 1) + text(path) + struct.pack(">i", 1) + text(topic)
@@ -140,7 +140,7 @@ class Directories(unittest.TestCase):
             answer = connection.ask(34, 1, body)
         finally:
             connection.close()
-        # Throttle time, one topic with its name, then number and error of each.
+        # The response holds the throttle time, one topic name, and then each partition's index and error code.
         start = 4 + 4 + 2 + len(topic) + 4
         found = {}
         for index in range(len(partitions)):
@@ -173,7 +173,7 @@ class Placement(Directories):
                 size = os.path.getsize(os.path.join(path, f"{0:020}.log"))
                 self.assertGreater(facts["size"], 0)
                 self.assertLessEqual(facts["size"], size)
-        # A restart finds each where it was, and a topic of one partition goes where there are fewest.
+        # After a restart, the node finds every replica. New partitions go to the directories with the fewest replicas.
         self.node.kill()
         self.node.start()
         self.node.wait_ready()
@@ -199,10 +199,10 @@ class Placement(Directories):
 
 
 class Moves(Directories):
-    """AlterReplicaLogDirs, as `reassign-partitions` and other tools use it."""
+    """Tests AlterReplicaLogDirs, as used by `reassign-partitions` and other tools."""
 
     def places(self, topic):
-        """Directory names of each partition's replica and of its copies on their way."""
+        """Maps each partition to the directories of its current replica (key False) and future replica (key True)."""
         found = {}
         for (_, name), (_, replicas) in self.log_dirs(1).items():
             for replica, facts in replicas.items():
@@ -226,7 +226,7 @@ class Moves(Directories):
         load.wait_acknowledged(3000)
         self.wait_until("all is in sync", lambda: all(
             isr == {"1", "2", "3"} for _, _, isr in self.describe("orders").values()))
-        # The controller knows where they are: a restart finds them, and nothing is in the way.
+        # The controller has recorded the new directories, so a restart finds the replicas there without conflicts.
         self.node.kill()
         self.node.start()
         self.node.wait_ready()
@@ -266,7 +266,7 @@ class Moves(Directories):
         self.assertEqual([value.split(b":")[1] for _, value in found], [b"%d" % n for n in range(120)])
         producer.produce("orders", b"p:120:", partition=0)
         self.assertEqual(producer.flush(30), 0)
-        # Another end of the same story: killed between the two renames of the exchange.
+        # Also simulate a crash between the two renames that swap in the future replica.
         self.node.kill()
         place = os.path.join(self.node.directory, target, "orders-0")
         os.rename(place, f"{place}.{'0' * 32}-future")
@@ -298,7 +298,7 @@ class Moves(Directories):
             self.wait_until("it has moved", lambda: self.places("states")[0] == {False: target})
             self.wait_until("the load goes on", lambda: load.count > before + 500)
         self.wait_until("all is in sync", lambda: self.describe("states")[0][2] == {"1", "2", "3"})
-        # The cleaner goes on in the directory that the log lies in now.
+        # Compaction continues in the log's new directory.
         before = compactions()
         self.wait_until("it is compacted again", lambda: compactions() > before, 60)
         load.stop()
@@ -317,7 +317,7 @@ class Moves(Directories):
         self.assertEqual(self.alter("/nowhere", "orders", 0), {0: 57})
         self.assertEqual(self.alter(here, "orders", 7), {7: 9})
         self.assertEqual(self.alter(here, "others", 0), {0: 3})
-        # Where it is already, nothing is to be done; a log that was never written moves at once.
+        # A move to the current directory is a no-op. A log that was never written moves immediately.
         for name in ("a", "b", "a"):
             self.assertEqual(self.alter(os.path.join(self.node.directory, name), "orders", 0), {0: 0})
             self.wait_until("it is there", lambda: self.places("orders")[0] == {False: name}, 5)
@@ -326,8 +326,11 @@ class Moves(Directories):
 @unittest.skipIf(REFUSED, REFUSED)
 class Failure(Directories):
     def begin_with_leaders_on_the_disk(self, disks=("b",)):
-        """Three nodes of two directories; of node 1's, `b` is on a disk of its own, and some of what node 1 leads
-        is there. Returns the load and the partitions there."""
+        """Starts three nodes with two log directories each, where node 1 leads partitions in both of its directories.
+
+        By default, node 1's directory `b` is on its own disk. Returns the workload, the partitions in `b`, and the
+        partitions that node 1 leads.
+        """
         self.begin(
             3, ["a", "b"], disks, replica_high_watermark_checkpoint_interval_ms=1000,
             auto_leader_rebalance_enable="false")
@@ -340,7 +343,7 @@ class Failure(Directories):
             return {int(name.rsplit("-", 1)[1]) for name, facts in replicas.items() if not facts["isFuture"]}
 
         led = {p for p, (leader, _, _) in self.describe("orders").items() if leader == "1"}
-        # Chance may have put all that node 1 leads into one directory.
+        # Placement may have put all partitions that node 1 leads into the same directory.
         if not there() & led or not led - there():
             name = "a" if there() & led else "b"
             self.assertEqual(self.alter(os.path.join(self.node.directory, name), "orders", min(led)), {min(led): 0})
@@ -391,7 +394,7 @@ class Failure(Directories):
             self.assertNotIn("1", described[partition][2], "in sync without its disk")
         found = self.log_dirs(1)
         self.assertEqual(found[(1, "b")], ("org.apache.kafka.common.errors.KafkaStorageException", {}))
-        # Nothing began anew elsewhere: the disk may come back.
+        # The node did not recreate the offline replicas in the other directory, because the disk may come back.
         numbers = {int(name.rsplit("-", 1)[1]) for name in found[(1, "a")][1] if name.startswith("orders")}
         self.assertEqual(numbers, whole)
         self.node.kill()
@@ -424,10 +427,10 @@ class Failure(Directories):
 
     def test_a_directory_that_is_removed(self):
         load, there, led = self.begin_with_leaders_on_the_disk(disks=())
-        # The logs of another topic have no files yet: their first records must not make the directory anew.
+        # This topic's logs have no files yet. Their first records must not recreate the removed directory.
         self.cluster.create_topic("late", 12, 3)
         began = time.monotonic()
-        # Open files still take writes; the next checkpoint finds out.
+        # Writes to open files still succeed. The next checkpoint detects the failure.
         place = os.path.join(self.node.directory, "b")
         os.rename(place, place + ".gone")
         shutil.rmtree(place + ".gone")

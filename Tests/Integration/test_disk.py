@@ -1,4 +1,4 @@
-"""Disks that are full: loop-mounted file systems of 64 MiB, filled by the load itself and from outside."""
+"""Tests full disks on loop-mounted 64 MiB file systems, filled by the workload or by a ballast file."""
 
 import os
 import subprocess
@@ -13,7 +13,7 @@ MIB = 1 << 20
 
 
 def mounts_are_possible():
-    """Whether this user may mount a file on a directory here; the reason if not."""
+    """Returns the reason why this user cannot mount a loop device, or None if mounting is possible."""
     if os.geteuid() != 0:
         return "mounting a file system needs root"
     if not os.path.exists("/dev/loop-control"):
@@ -22,7 +22,7 @@ def mounts_are_possible():
 
 
 class SmallDisk:
-    """An ext4 file system of its own on a directory."""
+    """A small ext4 file system that is loop-mounted on a directory."""
 
     def __init__(self, directory, mebibytes=64):
         self.directory = directory
@@ -35,7 +35,7 @@ class SmallDisk:
         subprocess.run(["mount", "-o", "loop", self.image, directory], check=True)
 
     def fill(self, leave=0):
-        """Takes all room but `leave` bytes."""
+        """Fills the file system except for `leave` bytes."""
         facts = os.statvfs(self.directory)
         size = facts.f_bavail * facts.f_frsize - leave
         with open(self.ballast, "wb") as file:
@@ -44,7 +44,7 @@ class SmallDisk:
             except OSError:
                 pass
             try:
-                # Whatever the metadata of so large a file has left.
+                # Fill any space that remains after the large allocation and its metadata.
                 while not leave:
                     file.seek(0, os.SEEK_END)
                     file.write(bytes(4096))
@@ -83,7 +83,7 @@ class FullDisk(unittest.TestCase):
             "message.timeout.ms": 60_000, "retry.backoff.ms": 50, **settings})
 
     def write(self, producer, topic, count, size=100_000):
-        """Sends records and returns offset by number of those acknowledged, and the errors of the others."""
+        """Produces `count` records. Returns the offsets of acknowledged records by number, and the others' errors."""
         done, failed = {}, []
 
         def delivered(error, message):
@@ -133,17 +133,17 @@ class FullDisk(unittest.TestCase):
         done, failed = self.write(hasty, "orders", 100)
         self.assertTrue(failed, "a full disk took everything")
         self.wait_for("diskFull")
-        # What was acknowledged can be read while the disk is full.
+        # Acknowledged records are readable while the disk is full.
         found = self.read("orders", len(before) + len(done))
         self.assertLessEqual(set(before.values()) | set(done.values()), set(found))
-        # The metadata log lives on its reserve, and knows of new topics.
+        # The metadata log uses its reserved space, so topics can still be created.
         self.cluster.create_topic("born-on-a-full-disk", 1, 1)
         self.disk.make_room()
         self.wait_for("diskHasRoom")
         after, failed = self.write(producer, "orders", 20)
         self.assertEqual(failed, [])
         self.assertEqual(len(after), 20)
-        # A restart has everything that was acknowledged.
+        # All acknowledged records survive a restart.
         self.node.kill()
         self.node.start()
         self.node.wait_ready()
@@ -180,7 +180,7 @@ class FullDisk(unittest.TestCase):
         _, failed = self.write(hasty, "orders", 60)
         self.assertTrue(failed)
         self.wait_for("diskFull")
-        # Setting a limit is a write of the metadata log; what it deletes makes room for everybody.
+        # Setting the retention limit needs a write to the metadata log. Retention then frees space for all logs.
         run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--entity-type",
             "topics", "--entity-name", "orders", "--add-config", f"retention.bytes={2 * MIB}")
         self.wait_for("diskHasRoom")

@@ -1,5 +1,7 @@
-"""What people type who come from Kafka: its own quickstart, a node in the background, configuration of all kinds, and what
-coordinators have written."""
+"""Tests commands that Kafka users already know.
+
+Covers Kafka's quickstart, daemon mode, all config entity types, and decoding of coordinator records.
+"""
 
 import glob
 import json
@@ -13,7 +15,7 @@ from cluster import BINARY, PORT_BASE, Cluster, run
 from pages import BASE, Page
 
 LIMIT = 60
-# `config/server.properties` of a distribution of Kafka 4, but for ports and directory.
+# The `config/server.properties` of a Kafka 4 distribution, except for the ports and the log directory.
 PROPERTIES = f"""
 process.roles=broker,controller
 node.id=1
@@ -78,7 +80,7 @@ class KafkasQuickstart(Page):
 
 
 class KafkasFiles(unittest.TestCase):
-    """Files that know nothing of what is ours, and are not complete when directories are formatted."""
+    """Tests config files that have no Martlet-specific settings and are still incomplete at format time."""
 
     def test_nodes_beside_each_other_whose_logins_stand_in_a_file_of_javas(self):
         cluster = Cluster(2, inter_broker_listener_name="PLAINTEXT")
@@ -118,7 +120,7 @@ class Background(unittest.TestCase):
     def test_a_node_in_the_background(self):
         cluster = Cluster(1)
         self.addCleanup(cluster.stop)
-        # An id that no other test has: whoever else runs here goes on.
+        # Use a unique node ID, so that `server-stop` does not stop the nodes of other tests.
         node, identity = cluster.nodes[1], 2_000_000 + PORT_BASE
         node.write_config(node_id=identity, controller_quorum_voters=(
             f"{identity}@127.0.0.1:{cluster.controller_port(1)}"))
@@ -171,7 +173,7 @@ class Terminal(unittest.TestCase):
             node.process = subprocess.Popen(
                 ["bash", "-c", 'exec "$0" server-start <(cat "$1") --override=num.partitions=5', BINARY,
                  node.config], stdout=log, stderr=log,
-                # Whoever runs the tests may be deaf to it, as under nohup.
+                # The test runner may ignore SIGHUP, for example under nohup, and the child would inherit that.
                 preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL))
         node.wait_ready(30)
         server = ["--bootstrap-server", cluster.bootstrap]
@@ -244,7 +246,7 @@ class OnACluster(unittest.TestCase):
             self.assertEqual(process.stdout.readline(), "first\n")
             self.assertEqual(process.wait(LIMIT), 0)
 
-    # What coordinators write
+    # Coordinator records
 
     def test_offsets_as_json_from_the_topic_and_from_its_files(self):
         topic = self.topic()
@@ -260,7 +262,7 @@ class OnACluster(unittest.TestCase):
         dumped = run("dump-log", "--offsets-decoder", "--files", ",".join(files)).stdout
         self.assertIn('key: {"type":"1","data":{"group":"%s","topic":"%s","partition":0}} payload: '
                       '{"version":"' % (topic, topic), dumped)
-        # What the members told each other.
+        # The dump also decodes the members' subscriptions.
         self.assertIn('"subscription":{"topics":["%s"]' % topic, dumped)
 
 

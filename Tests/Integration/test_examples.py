@@ -1,4 +1,7 @@
-"""The programs of docs/examples: as the page runs them, and under a killed broker; the orders under worse."""
+"""Runs the programs in docs/examples as documented, and while a broker is killed.
+
+The orders example is also tested with killed services.
+"""
 
 import collections
 import json
@@ -22,7 +25,7 @@ from pages import BASE, Page, blocks, on_our_ports
 EXAMPLES = os.path.join(ROOT, "docs", "examples")
 ORDERS = os.path.join(EXAMPLES, "orders")
 TOPICS = ("order-events", "inventory-status", "payment-status", "shipping-status", "order-confirmations")
-# The first program waits for the compiler too.
+# The timeout in seconds for compiling the example programs.
 BUILD_LIMIT = 400
 LIMIT = 120
 
@@ -36,7 +39,7 @@ def wait_until(condition, what, limit=LIMIT):
 
 
 class GoPrograms:
-    """Builds the Go programs once for all tests of this module, from the distribution's packages alone."""
+    """Builds the Go programs once for all tests in this module, using only the Linux distribution's packages."""
 
     directory = None
 
@@ -54,7 +57,7 @@ class GoPrograms:
         os.symlink(os.path.join(ROOT, "docs"), os.path.join(directory, "docs"))
         page = blocks("docs/examples/README.md")["Go"][0]
         orders = blocks("docs/examples/orders/README.md")["Run it"][0]
-        # The commands of the pages, and of the latter those that build.
+        # Run the Go commands of the first page, and only the build commands of the orders page.
         script = page + "\n" + orders[orders.index("export GO111MODULE"):]
         done = subprocess.run(
             ["bash", "-euo", "pipefail", "-c", script], cwd=directory, capture_output=True, text=True,
@@ -73,7 +76,7 @@ class ExamplePage(Page):
         self.path = ""
 
     def commands(self, found, *headings):
-        """The blocks of headings in turn, in one shell, as one terminal runs them; without what was built already."""
+        """Joins the blocks under `headings` into one shell script, without the build commands that have already run."""
         scripts = [script for heading in headings for script in found.pop(heading)]
         lines = "\n".join(scripts).splitlines()
         return on_our_ports("\n".join(line for line in lines if "go build" not in line).replace(
@@ -85,7 +88,7 @@ class Examples(ExamplePage):
         found = blocks("docs/examples/README.md")
         self.up(BASE)
         said = self.shell(self.commands(found, "Start", "Go", "Python"), timeout=LIMIT)
-        # Three by each producer, told when written; then 3, 6, 6 and 6 that were read.
+        # Each producer prints its three records once they are acknowledged. The consumers print 3, 6, 6 and 6 records.
         times = 4 + 1 + 2 + 2 + 2
         if reason := java_client.lack():
             print(f"without Java: {reason}")
@@ -105,7 +108,7 @@ class OrdersPage(ExamplePage):
         self.up(BASE)
         make, start, ask = found.pop("Run it")
         self.assertEqual(found, {})
-        # What `commands` leaves out is built.
+        # Skip the build commands, because the programs are already built.
         self.shell(self.commands({"make": [make.split("export GO111MODULE")[0]]}, "make"))
         servers = ",".join(f"localhost:{BASE + n}" for n in range(3))
         process, output = self.background(
@@ -116,7 +119,7 @@ class OrdersPage(ExamplePage):
         self.assertIn('"order": "a-1", "verdict": "confirmed"', said)
         self.assertIn('"order": "a-2", "verdict": "refused"', said)
         self.assertRegex(said, r"confirmations\s+payment-status\s+\d\s")
-        # Not SIGINT: who is started in the background may have to ignore it.
+        # Use SIGTERM, because a background process may have inherited an ignored SIGINT.
         process.terminate()
         process.wait(LIMIT)
 
@@ -130,7 +133,7 @@ def is_served(port):
 
 
 class Clients(unittest.TestCase):
-    """Two members of a group, a producer, and a broker that is killed while they work."""
+    """Tests each client with a producer and a two-member consumer group while a broker is killed."""
 
     @classmethod
     def setUpClass(cls):
@@ -173,14 +176,14 @@ class Clients(unittest.TestCase):
         writer.stdin.write(half)
         writer.stdin.flush()
         if "python" not in topic:
-            # Python's standard input comes in blocks, here when it is closed.
+            # The Python producers read standard input in blocks, so they see these lines only after it is closed.
             wait_until(lambda: lines(outputs[0]) + lines(outputs[1]), "record that is read")
         victim.kill()
         try:
             writer.stdin.write("".join(f"k{n}:v{n}\n" for n in range(count // 2, count)).encode())
             writer.stdin.close()
             self.assertEqual(writer.wait(LIMIT), 0, text(outputs[2] + ".errors"))
-            # Told once each, and at places of their own.
+            # The producer reports every record, each with a distinct partition and offset.
             written = lines(outputs[2])
             self.assertEqual(len({tuple(line.split("\t")[:2]) for line in written}), count)
             self.assertEqual({line.split("\t")[3] for line in written}, {f"v{n}" for n in range(count)})
@@ -190,9 +193,9 @@ class Clients(unittest.TestCase):
             victim.wait_ready()
         for reader, path in zip(readers, outputs):
             reader.send_signal(signal.SIGTERM)
-            # Java says in any case that it was asked to end.
+            # The JVM exits with 128 + SIGTERM even after a clean shutdown.
             self.assertIn(reader.wait(LIMIT), (0, 128 + signal.SIGTERM), text(path + ".errors"))
-        # What they were done with is committed: the next member finds nothing left.
+        # The consumers committed everything that they processed, so the group has no lag.
         described = run("consumer-groups", "--bootstrap-server", servers, "--describe", "--group", topic).stdout
         rows = [line.split() for line in described.splitlines() if line.startswith(topic)]
         self.assertEqual(sum(int(row[3]) for row in rows), count, described)
@@ -205,13 +208,13 @@ def text(path):
 
 
 def lines(path):
-    """The whole lines of a file that is being written."""
+    """Returns the complete lines of a file that is still being written."""
     with open(path, errors="replace") as file:
         return [line.rstrip("\n") for line in file if line.endswith("\n")]
 
 
 class Service:
-    """One process of the application; starts again what was killed."""
+    """One process of the orders application, which can be killed and restarted."""
 
     def __init__(self, arguments, environment, log):
         self.arguments, self.environment, self.log = arguments, environment, log
@@ -228,7 +231,7 @@ class Service:
 
 
 class Orders(unittest.TestCase):
-    """Every order is decided once, though a broker and services are killed."""
+    """Tests that every order is decided exactly once, even though a broker and services are killed."""
 
     COUNT = 600
     PORT = PORT_BASE + 398
@@ -251,7 +254,7 @@ class Orders(unittest.TestCase):
                for name in ("inventory", "shipping", "confirmations")},
         }
         for name, arguments in commands.items():
-            # Of the members of groups there are two each.
+            # Run two instances of each service that belongs to a consumer group.
             for number in range(1 if name == "order-service" else 2):
                 log = os.path.join(self.cluster.directory, f"{name}-{number}.log")
                 service = Service(arguments, environment, log)
@@ -260,7 +263,7 @@ class Orders(unittest.TestCase):
         wait_until(lambda: is_served(self.PORT), "order service")
 
     def put(self, number):
-        """As an honest client: again until there is an answer."""
+        """Submits an order, and retries until the service accepts it."""
         body = json.dumps({
             "item": "lamp", "quantity": 11 if number % 5 == 0 else 1,
             "amount": 100001 if number % 7 == 0 else 100, "country": "US" if number % 11 == 0 else "CH"})
@@ -281,7 +284,7 @@ class Orders(unittest.TestCase):
     def customer(self, share):
         for number in share:
             self.put(number)
-            # Over some seconds, so that most is still to come when something is killed.
+            # Spread the orders over several seconds, so that most are submitted after the kills.
             time.sleep(0.02)
 
     def confirmations(self):
@@ -293,11 +296,11 @@ class Orders(unittest.TestCase):
         said = run(
             "get-offsets", "--bootstrap-server", self.cluster.bootstrap, "--topic", "order-confirmations",
             check=False)
-        # While leaders move there may be no answer for one.
+        # A partition's offset may be missing during a leader change.
         return sum(int(line.split(":")[2] or 0) for line in said.stdout.splitlines()) if said.returncode == 0 else 0
 
     def verdict(self, number):
-        """What the order service tells; nothing before it has read it."""
+        """Returns the order service's verdict, or None if the service has not consumed it yet."""
         try:
             with urllib.request.urlopen(f"http://127.0.0.1:{self.PORT}/orders/o-{number}", timeout=10) as answer:
                 return json.load(answer)["verdict"]
@@ -310,7 +313,7 @@ class Orders(unittest.TestCase):
         return ("refused" if refused else "confirmed", refused)
 
     def strike(self):
-        """A broker that leads dies, and a member of two groups; the latter come back."""
+        """Kills a partition leader and one member each of two groups. Restarts the members and returns the broker."""
         victim = self.cluster.nodes[self.cluster.leader("order-confirmations", 0)]
         victim.kill()
         killed = [self.services["inventory", 0], self.services["confirmations", 1]]
@@ -324,7 +327,7 @@ class Orders(unittest.TestCase):
 
     def test_every_order_is_decided_once(self):
         self.taken = []
-        # The groups take some seconds to be shared out; the first order is decided when all three are.
+        # The initial rebalances take a few seconds. The first order is decided once all three groups have assignments.
         self.put(0)
         wait_until(lambda: self.confirmed() == 1, "confirmation of the first order")
         customers = [
@@ -340,7 +343,7 @@ class Orders(unittest.TestCase):
         victim.start()
         victim.wait_ready()
         wait_until(lambda: self.confirmed() >= self.COUNT, "confirmation of all orders")
-        # Whatever is still to come has come when nobody has anything left to read.
+        # Once no group has lag, no further confirmations can arrive.
         for group in ("inventory", "payment", "shipping", "confirmations"):
             wait_until(lambda: self.lag(group) == 0, f"end of the lag of {group}")
         decided = collections.Counter()
@@ -352,7 +355,7 @@ class Orders(unittest.TestCase):
         self.assertEqual(decided, collections.Counter(f"o-{n}" for n in range(self.COUNT)))
         wait_until(lambda: self.verdict(35) == "refused", "answer about a refused order")
         wait_until(lambda: self.verdict(1) == "confirmed", "answer about a confirmed order")
-        # The order service has nothing to finish; the members leave their groups.
+        # The order service needs no clean shutdown. The other services leave their groups on SIGTERM.
         for (name, _), service in self.services.items():
             if name != "order-service":
                 service.process.send_signal(signal.SIGTERM)
@@ -363,7 +366,7 @@ class Orders(unittest.TestCase):
             "consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--group", group,
             check=False).stdout
         rows = [line.split() for line in described.splitlines() if line.startswith(group)]
-        # Where nothing is committed yet, all that is there is left to read.
+        # For a partition without a committed offset, the lag is the log end offset.
         return sum(int(row[4] if row[5] == "-" else row[5]) for row in rows) if rows else None
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
-"""Kill, stop and restart nodes under load: nothing acknowledged may be lost, and writes go on in time.
+"""Kills, pauses and restarts nodes under load. No acknowledged record may be lost, and writes must resume in time.
 
-Times are printed, not asserted, except for a generous bound that tells "slow" from "never". The promises
-themselves are in docs/testing.md, measured by `client_failover.py`.
+Recovery times are printed. The only assertion on them is a generous timeout that distinguishes slow recovery from none.
+The failover targets are in docs/testing.md, and `client_failover.py` measures them.
 """
 
 import os
@@ -11,7 +11,7 @@ import unittest
 from checker import Load, check
 from cluster import Cluster
 
-# Writes that have not gone on after this long have stopped.
+# Writes that have not resumed after this many seconds count as stuck.
 NEVER = 20
 KEEP = bool(os.environ.get("MARTLET_TEST_KEEP"))
 
@@ -29,7 +29,7 @@ class Failover(unittest.TestCase):
         self.load.wait_acknowledged(500)
 
     def finish(self, since):
-        """Writes go on, the load ends, and the records are compared."""
+        """Waits for writes to resume, stops the workload, and checks the log against the acknowledged records."""
         self.load.wait_acknowledged(1000, NEVER)
         self.load.wait_each_partition(NEVER)
         gap = self.load.longest_gap(since)

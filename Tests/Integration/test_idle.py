@@ -1,4 +1,4 @@
-"""What followers with nothing to copy cost their leaders."""
+"""Tests the cost of idle followers' fetch requests on their leaders."""
 
 import os
 import re
@@ -16,13 +16,13 @@ PARTITIONS = 240
 
 class Idle(unittest.TestCase):
     def setUp(self):
-        # Partitions are read without a reason every 20 s: a sixth of that.
+        # The leader rereads idle partitions every sixth of replica.lag.time.max.ms, which is 20 s here.
         self.cluster = Cluster(3, replica_lag_time_max_ms=120_000)
         self.addCleanup(self.cluster.stop)
         self.cluster.start()
 
     def total(self, pattern):
-        """Sum of the series, on all nodes, whose line begins like that."""
+        """Returns the sum, over all nodes, of the metric series whose line starts with `pattern`."""
         return sum(float(line.split()[-1]) for node in self.cluster.nodes.values()
                    for line in node.metrics().splitlines() if re.match(pattern, line))
 
@@ -45,9 +45,10 @@ class Idle(unittest.TestCase):
             return len(found) == PARTITIONS and all(len(p.isrs) == 3 for p in found.values())
 
         self.wait_for(is_in_sync, "not all replicas are in sync")
-        # All sessions together look at each partition twice. Every fetch would, if none of them waited.
+        # Each partition belongs to two fetch sessions. If sessions did not skip idle partitions, every fetch would read
+        # all of its partitions.
         self.wait_for(lambda: self.looks_for_each_fetch(60) < 1, "fetches go on looking at partitions")
-        # What happens in one of them is seen at once, nevertheless.
+        # A write to an idle partition is still replicated promptly.
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "acks": "all", "linger.ms": 0})
         for number in range(3):
             began = time.monotonic()
@@ -56,7 +57,7 @@ class Idle(unittest.TestCase):
             self.assertLess(time.monotonic() - began, 10)
         self.assertEqual([value for _, value in read_all(self.cluster.bootstrap, "many", 7)],
                          [b"0", b"1", b"2"])
-        # The deletion ends when all followers know the new start.
+        # DeleteRecords completes only when all followers have the new log start offset.
         began = time.monotonic()
         path = os.path.join(self.cluster.directory, "offsets.json")
         with open(path, "w") as file:
@@ -68,7 +69,7 @@ class Idle(unittest.TestCase):
         self.wait_for(lambda: self.looks_for_each_fetch(60) < 1, "it does not become quiet again")
 
     def looks_for_each_fetch(self, fetches):
-        """Partitions that a fetch looks at, in the mean of so many fetches to come."""
+        """Returns the mean number of partitions read per fetch request, over the next `fetches` requests."""
         looks, begun = self.counts()
         self.wait_for(lambda: self.counts()[1] >= begun + fetches, "nobody fetches")
         now = self.counts()

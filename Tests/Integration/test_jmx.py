@@ -1,4 +1,4 @@
-"""kafka-jmx on a running node, and the names of Kafka's programs that need Java."""
+"""Tests kafka-jmx against a running node, and the messages for Kafka scripts that require Java."""
 
 import os
 import socket
@@ -77,7 +77,7 @@ class Jmx(unittest.TestCase):
 
     def test_a_node_that_is_not_there_is_told_in_one_sentence(self):
         with socket.socket() as closed:
-            # Bound and not listening: nobody else takes the port, and connections are refused.
+            # Bind without listening, so that no other process takes the port and connections are refused.
             closed.bind(("127.0.0.1", PORT_BASE + 290))
             url = f"http://127.0.0.1:{PORT_BASE + 290}/metrics"
             done = run("jmx", "--one-time", "--jmx-url", url, check=False)

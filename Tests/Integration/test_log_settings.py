@@ -1,4 +1,7 @@
-"""Settings of logs whose effect is seen from outside only: syncs, reserved blocks, index files, descriptors, producers."""
+"""Tests log settings whose effects show only outside the protocol.
+
+Covers disk syncs, preallocation, index sizes, file descriptors and producer ID expiration.
+"""
 
 import glob
 import os
@@ -14,7 +17,7 @@ MIB = 1 << 20
 
 class LogSettings(unittest.TestCase):
     def begin(self, **settings):
-        # No checkpoint syncs anything meanwhile, unless a test wants that.
+        # Use a long checkpoint interval by default, so that no checkpoint syncs the logs during a test.
         self.cluster = Cluster(1, **{"log_flush_offset_checkpoint_interval_ms": 3_600_000, **settings})
         self.addCleanup(self.cluster.stop)
         self.cluster.start()
@@ -25,7 +28,7 @@ class LogSettings(unittest.TestCase):
             "bootstrap.servers": self.cluster.bootstrap, "acks": "all", "linger.ms": 0, "log_level": 0, **settings})
 
     def write(self, topic, count, size=10, partitions=1, producer=None, **fields):
-        """Records one after the other, so that each is a batch and was acknowledged before the next is sent."""
+        """Produces one record per batch, and waits for each acknowledgement before sending the next."""
         producer = producer or self.producer()
         errors = []
         for number in range(count):
@@ -80,8 +83,8 @@ class LogSettings(unittest.TestCase):
 
         self.assertGreaterEqual(held("reserved"), 8 * MIB)
         self.assertLess(held("plain"), MIB)
-        # An entry for each batch, of 8 bytes: a hundred fill the index, and the segment ends. The index of times, whose
-        # entries are larger, gets none for a time that it has.
+        # Each batch adds an 8-byte entry, so 100 batches fill the offset index and roll the segment. The time index has
+        # larger entries, but does not fill up because all records have the same timestamp.
         self.write("indexed", 230, size=5000, timestamp=int(time.time() * 1000))
         self.assertEqual(len(self.files("indexed", "log")), 3)
         for path in self.files("indexed", "index")[:2]:
@@ -104,7 +107,7 @@ class LogSettings(unittest.TestCase):
                 try:
                     count += "/many-" in os.readlink(os.path.join(directory, name))
                 except FileNotFoundError:
-                    # Closed meanwhile.
+                    # The descriptor was closed after the directory was listed.
                     continue
             return count
 

@@ -1,4 +1,4 @@
-"""Consumers that read from a replica of their own rack (KIP-392), as librdkafka and the own client do it."""
+"""Tests fetching from a replica in the consumer's rack (KIP-392), with librdkafka and with Martlet's client."""
 
 import json
 import subprocess
@@ -17,7 +17,7 @@ SELECTOR = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
 class NearReplica(unittest.TestCase):
     def setUp(self):
-        # Followers stay parked at the leader for long: what they tell in between came as news.
+        # Follower fetches wait up to 20 s, so a follower is current sooner only if the leader responds early.
         self.cluster = Cluster(
             3, replica_selector_class=SELECTOR, replica_fetch_wait_max_ms=20_000)
         self.addCleanup(self.cluster.stop)
@@ -39,7 +39,7 @@ class NearReplica(unittest.TestCase):
         self.assertEqual(errors, [None] * count)
 
     def sent(self, number):
-        """Bytes of the topic that a node has sent to consumers."""
+        """Returns the bytes of the topic that a node has sent to consumers."""
         return sum(
             float(line.split()[-1]) for line in self.cluster.nodes[number].metrics().splitlines()
             if line.startswith("kafka_server_brokertopicmetrics_bytesout_total") and
@@ -75,7 +75,7 @@ class NearReplica(unittest.TestCase):
         self.write(500, 500)
         reads(1000)
         self.assertEqual(self.sent(self.leader), before)
-        # Without its replica it reads on from the leader.
+        # When the replica in its rack dies, the consumer falls back to the leader.
         self.cluster.nodes[self.near].kill()
         self.write(1000, 500)
         reads(1500)

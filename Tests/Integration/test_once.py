@@ -1,4 +1,4 @@
-"""What librdkafka writes is there once, though it numbers its batches anew when it is told of a gap."""
+"""Tests that librdkafka writes no duplicates, although it renumbers its batches after a sequence error."""
 
 import os
 import time
@@ -12,7 +12,8 @@ from cluster import Cluster, run
 
 class Once(unittest.TestCase):
     def setUp(self):
-        # A node that sleeps is not fenced. Three are the quorum, the fourth is a broker alone.
+        # The long session timeout keeps a paused node from being fenced. Nodes 1 to 3 are voters, and node 4 is only a
+        # broker.
         self.cluster = Cluster(4, broker_session_timeout_ms=20_000)
         self.addCleanup(self.cluster.stop)
         voters = ",".join(f"{n}@127.0.0.1:{self.cluster.controller_port(n)}" for n in (1, 2, 3))
@@ -31,17 +32,17 @@ class Once(unittest.TestCase):
             time.sleep(0.01)
 
     def size(self, node, topic):
-        """Bytes that the node has of the topic."""
+        """Returns the size in bytes of the topic's first segment on the node."""
         return os.path.getsize(os.path.join(node.directory, "data", f"{topic}-0", f"{0:020}.log"))
 
     def refusals(self, node, topic):
-        """Batches for the topic that the node has refused."""
+        """Returns the node's count of failed produce requests for the topic."""
         name = f'kafka_server_brokertopicmetrics_failedproducerequests_total{{topic="{topic}"}}'
         return sum(float(line.split()[-1]) for line in node.metrics().splitlines() if line.startswith(name))
 
     def is_taken(self, node, topic):
-        """Whether a record without numbers is."""
-        # An error of this client is not to be compared with None: it leaves an exception behind.
+        """Returns whether the node accepts a record from a non-idempotent producer."""
+        # Store a Boolean. Comparing this client's error object with None by `==` leaves a pending exception.
         outcome = []
         producer = Producer({
             "bootstrap.servers": f"127.0.0.1:{self.cluster.port(node.number)}", "acks": "all",
@@ -51,8 +52,11 @@ class Once(unittest.TestCase):
         return outcome == [True]
 
     def test_a_batch_that_is_refused_for_a_moment_doubles_none_of_another_partition(self):
-        """Node `leader` refuses a batch, and takes what comes behind it, before the client can hear of either. A batch
-        that `dying` wrote, and never acknowledged, waits meanwhile to be sent again."""
+        """A retriable error on one partition must not cause a duplicate on another.
+
+        Node `leader` rejects one batch and receives the next before the client gets either response. Meanwhile, a batch
+        that `dying` appended but never acknowledged is waiting to be retried.
+        """
         leader = self.cluster.nodes[self.cluster.controller()]
         dying, sleeping = (self.cluster.nodes[n] for n in (1, 2, 3) if n != leader.number)
         away = self.cluster.nodes[4]
@@ -68,7 +72,7 @@ class Once(unittest.TestCase):
 
         producer = Producer({
             "bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "linger.ms": 0,
-            # Long enough for the batch to be numbered anew, if anything is.
+            # The backoff is long enough for any renumbering to happen before the retry.
             "retry.backoff.ms": 1000})
 
         def send(topic, value):
@@ -80,7 +84,7 @@ class Once(unittest.TestCase):
 
         away.kill()
         self.eventually(lambda: not self.is_taken(leader, "refused"))
-        # What needs the sleeping node waits, and so do all answers behind it on the same connection.
+        # A request that needs the paused node blocks, and so do all later responses on the same connection.
         sleeping.pause()
         for topic in ("bystander", "waiting"):
             before = self.size(leader, topic)

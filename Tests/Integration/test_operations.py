@@ -1,4 +1,4 @@
-"""The pages of docs/operations, played from their first command to their last, and what they show as output."""
+"""Runs every command in the pages of docs/operations in order, and checks the output that the pages show."""
 
 import os
 import re
@@ -10,12 +10,12 @@ import unittest
 from cluster import ROOT
 from pages import BASE, Page, on_our_ports, play
 
-# A page waits for ISRs and copies.
+# The timeout in seconds for one block. Some blocks wait for the ISR to recover or for replicas to be copied.
 LIMIT = 180
 
 
 def masked(line):
-    """A line of output as a pattern: other numbers and blanks and, where there is an ellipsis, other text will do."""
+    """Converts a line of output to a regex that accepts any numbers, any whitespace, and any text for an ellipsis."""
     def pattern(piece):
         if piece[0].isdigit():
             return r"\d+"
@@ -29,7 +29,7 @@ class Operations(Page):
         self.addCleanup(self.end_what_pages_started)
 
     def end_what_pages_started(self):
-        """Kills what runs in this test's own directory: nodes and writers that a page left in the background."""
+        """Kills the processes running in this test's directory, such as nodes and producers that a page left behind."""
         for name in filter(str.isdigit, os.listdir("/proc")):
             try:
                 place = os.readlink(f"/proc/{name}/cwd")
@@ -39,9 +39,9 @@ class Operations(Page):
                 continue
 
     def ours(self, text):
-        """Ports and directories of this run in place of the page's."""
+        """Replaces the page's ports and directories with those of this test run."""
         text = text.replace("/var/lib/martlet", os.path.join(self.directory, "var"))
-        # Whole paths, so that pgrep finds nobody else's nodes.
+        # Use absolute paths, so that pgrep does not match the nodes of other test runs.
         text = text.replace("$PWD/martlet-data", "martlet-data")
         text = text.replace("martlet-data", os.path.join(self.directory, "martlet-data"))
         text = text.replace("cluster-configs/", os.path.join(self.directory, "cluster-configs") + "/")
@@ -51,7 +51,7 @@ class Operations(Page):
         self.up(BASE, "--nodes", str(number), directory=os.path.join(self.directory, "martlet-data"))
 
     def play(self, page):
-        """Runs the page; answers with what was said under each heading."""
+        """Runs the page's commands, and returns their output by heading."""
         said = {}
         for block in play(page):
             script = self.ours(block.script)
@@ -76,12 +76,12 @@ class Operations(Page):
         self.assertGreater(len(named), 8)
         for name in named:
             self.assertRegex(metrics, rf"(?m)^{name}\b")
-        # Not since somebody asked for the first time.
+        # The metric must report the process start, not the time of the first scrape.
         began = re.search(r"(?m)^process_start_time_seconds (\S+)", metrics)
         self.assertLess(float(began[1]), now)
 
     def configs(self):
-        """The files of `cluster-configs`, with the ports and directories of this run."""
+        """Copies `cluster-configs` into the test directory, with the ports and directories of this run."""
         configs = os.path.join(self.directory, "cluster-configs")
         shutil.copytree(os.path.join(ROOT, "cluster-configs"), configs)
         for name in os.listdir(configs):

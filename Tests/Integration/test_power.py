@@ -1,4 +1,4 @@
-"""Power loss: ext4 that is shut down in the middle, so that only what was synced is there when it is mounted again."""
+"""Simulates power loss by shutting down ext4 under load, so that only synced data remains after remounting."""
 
 import fcntl
 import os
@@ -15,14 +15,14 @@ from cluster import Cluster
 from compacted import KeyedLoad, newest_on_disk, wait_for_name
 from test_disk import REFUSED, SmallDisk
 
-# EXT4_IOC_SHUTDOWN, and the flag that leaves the journal as it is on the disk.
+# The EXT4_IOC_SHUTDOWN ioctl, and its flag that skips flushing the journal.
 SHUTDOWN = 0x8004587D
 NO_LOG_FLUSH = 2
 
 
 class Power(SmallDisk):
     def lose(self):
-        """From now on nothing reaches the disk."""
+        """Shuts down the file system, so that no further write reaches the disk."""
         handle = os.open(self.directory, os.O_RDONLY)
         try:
             fcntl.ioctl(handle, SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
@@ -30,7 +30,7 @@ class Power(SmallDisk):
             os.close(handle)
 
     def restore(self):
-        """After the processes that used it have ended."""
+        """Remounts the file system. All processes that used it must have exited."""
         subprocess.run(["umount", self.directory], check=True)
         subprocess.run(["mount", "-o", "loop", self.image, self.directory], check=True)
 
@@ -43,7 +43,7 @@ class PowerLoss(unittest.TestCase):
             replica_high_watermark_checkpoint_interval_ms=100,
             log_cleaner_io_max_bytes_per_second=20_000_000, **settings)
         self.disks = {}
-        # Last in, first out: the nodes end before their disks go.
+        # `remove` stops the nodes before it unmounts their disks.
         self.addCleanup(self.remove)
         for number, node in self.cluster.nodes.items():
             self.disks[number] = Power(node.properties["log.dirs"], mebibytes=512)
@@ -73,14 +73,14 @@ class PowerLoss(unittest.TestCase):
             self.cluster.nodes[victim].wait_ready()
 
     def victims(self, turn, chance):
-        """One, two and all nodes in turn."""
+        """Picks one, two or all three nodes, cycling with `turn`."""
         return sorted(chance.sample([1, 2, 3], 1 + turn % 3))
 
     def test_acknowledged_records_survive(self):
         chance = random.Random(17)
         self.begin(log_segment_bytes=1 << 20)
         self.cluster.create_topic("orders", 1, 3)
-        # Large enough that segments are rolled often.
+        # The long name makes the records large enough to roll segments often.
         load = Load(
             self.cluster.bootstrap, "orders", 1, name="p" * 500, rate=4000, log_level=0)
         self.addCleanup(load.abandon)
@@ -97,13 +97,13 @@ class PowerLoss(unittest.TestCase):
         load.stop()
         self.assertEqual(load.failed, [])
         counts = check(self.cluster.bootstrap, [load])
-        # Logs were really recovered; whether one was cut is the disk's chance.
+        # Check that log recovery ran. Whether it truncated a log depends on what had reached the disk.
         text = "".join(node.tail(1_000_000) for node in self.cluster.nodes.values())
         self.assertRegex(text, r"logsRecovered .*checked=[1-9]")
         print(f"{counts['acknowledged']} records acknowledged over 12 losses ... ", end="", flush=True)
 
     def wait_for_roll(self, number, topic):
-        """The moment in which a segment begins."""
+        """Waits until the node rolls a new segment."""
         directory = self.directory(number, topic)
 
         def newest():
@@ -115,7 +115,7 @@ class PowerLoss(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline, "no segment is rolled")
 
     def test_truncation(self):
-        """A leader that was left alone comes back, cuts what nobody else has, and loses its power at that moment."""
+        """A former leader restarts, truncates its unreplicated records, and loses power right after the truncation."""
         self.begin()
         self.cluster.create_topic("orders", 1, 3)
         load = Load(
@@ -130,7 +130,7 @@ class PowerLoss(unittest.TestCase):
             producer = Producer({
                 "bootstrap.servers": self.cluster.bootstrap, "acks": 1, "message.timeout.ms": 5000,
                 "log_level": 0})
-            # Until it knows the leader, a node that stands still might be asked.
+            # Let the producer find the leader first. Otherwise it might request metadata from a paused node.
             producer.produce("orders", b"l:0", partition=0)
             self.assertEqual(producer.flush(30), 0)
             for other in others:
@@ -154,8 +154,10 @@ class PowerLoss(unittest.TestCase):
         print(f"{counts['acknowledged']} records acknowledged over 5 losses ... ", end="", flush=True)
 
     def append_alone(self, number, producer):
-        """Writes into the log of a leader whose followers stand still: more than the fetches that had waited there
-        can have taken along."""
+        """Appends records to a leader whose followers are paused.
+
+        It writes more data than the followers' pending fetch requests can return.
+        """
         directory = self.directory(number, "orders")
 
         def size():
@@ -165,7 +167,7 @@ class PowerLoss(unittest.TestCase):
         before = size()
         deadline = time.monotonic() + 30
         while size() < before + 100_000:
-            # Nobody is told that it is there, so it may be lost.
+            # The checker does not track these acks=1 records, so they may be lost.
             producer.produce("orders", b"l" * 1000 + b":0", partition=0)
             producer.poll(0.002)
             self.assertLess(time.monotonic(), deadline, "nothing is appended")
@@ -176,7 +178,7 @@ class PowerLoss(unittest.TestCase):
             try:
                 found = self.cluster.leader(topic, 0)
             except KafkaException as error:
-                # Whom it asked has just been killed.
+                # The metadata request went to a node that has just been killed.
                 found, cause = None, str(error)
             else:
                 cause = f"{found} leads"

@@ -1,5 +1,7 @@
-"""The voters of the quorum change while the cluster works (KIP-853): nothing acknowledged is lost, what is wrong
-is refused, and the quorum stays one."""
+"""Tests voter changes under load (KIP-853).
+
+No acknowledged record may be lost, invalid changes must be rejected, and the quorum must not split.
+"""
 
 import json
 import os
@@ -11,16 +13,16 @@ import unittest
 from checker import Load, check
 from cluster import Cluster, Node, run
 
-# What has not come about after this long does not.
+# The default timeout in seconds.
 NEVER = 30
-# What a leader answers to a change that may succeed at the next attempt.
+# Error messages with which the leader rejects a voter change that may succeed on retry.
 LATER = "lagging behind|another change|not committed|be asked yet"
-# And to one that it wrote, and that a majority did not have in time: it may still come to be.
+# The error message for a change that was appended but not committed in time. It may still take effect.
 PERHAPS = "have not committed the change in time"
 
 
 def waited(what, condition, limit=NEVER):
-    """Looks again and again until `condition` answers something true, and returns that."""
+    """Polls until `condition` returns a truthy value, and returns that value."""
     deadline = time.monotonic() + limit
     while True:
         found = condition()
@@ -32,7 +34,7 @@ def waited(what, condition, limit=NEVER):
 
 
 class Quorum(Cluster):
-    """Brokers 1 to n, and controllers 11, 12, … as processes of their own."""
+    """A cluster with brokers 1 to n and dedicated controllers 11, 12, and so on."""
 
     def __init__(self, brokers=2, controllers=3, static=False):
         super().__init__(0)
@@ -98,7 +100,7 @@ class Quorum(Cluster):
             run("storage", "format", "-t", self.cluster_id, "-c", node.config, *flags)
 
     def format_newcomer(self, number):
-        """An empty directory that knows of no voters."""
+        """Formats a controller's directory without an initial voter set."""
         run("storage", "format", "-t", self.cluster_id, "-c", self.nodes[number].config,
             "--no-initial-controllers")
 
@@ -120,7 +122,7 @@ class Quorum(Cluster):
         return dict(re.split(r":\s+", line, maxsplit=1) for line in shown.stdout.splitlines())
 
     def voters(self):
-        """Id to directory id."""
+        """Maps each voter's node ID to its directory ID."""
         status = waited("the quorum describes itself", self.status)
         return {v["id"]: v["directoryId"] for v in json.loads(status["CurrentVoters"])}
 
@@ -128,7 +130,7 @@ class Quorum(Cluster):
         return int(waited("the quorum describes itself", self.status)["LeaderId"])
 
     def add(self, number, check=True):
-        """Adds a controller that runs, once it has caught up."""
+        """Adds a running controller as a voter, retrying until it has caught up."""
         return self.change(
             ["--command-config", self.nodes[number].config, "add-controller"],
             "already among the voters", check)
@@ -140,7 +142,10 @@ class Quorum(Cluster):
              "--controller-directory-id", directory], "not among the voters", check, direct)
 
     def change(self, arguments, is_so, check, direct=False):
-        """Asks until it is done or refused for good; who asks again may hear that it is so already."""
+        """Retries a voter change until it succeeds or fails with a non-retriable error.
+
+        After a timeout, a retry may fail with the message `is_so` because the change has already taken effect.
+        """
         is_in_doubt = False
 
         def attempt():
@@ -169,7 +174,7 @@ class UnderLoad(unittest.TestCase):
         self.load.wait_acknowledged(200)
 
     def finish(self):
-        """The metadata can still be changed, writes go on, and all that was acknowledged is there."""
+        """Asserts that metadata can still be changed, writes continue, and no acknowledged record was lost."""
         self.cluster.create_topic("after", 1, 2)
         self.load.wait_acknowledged(200, NEVER)
         self.load.stop()
@@ -177,7 +182,7 @@ class UnderLoad(unittest.TestCase):
         check(self.cluster.bootstrap, [self.load])
 
     def assert_said(self, done, text):
-        # Unless it was done by an attempt whose answer came too late.
+        # There is no success message if an earlier attempt timed out but took effect.
         if done.returncode == 0:
             self.assertEqual(done.stdout.strip(), text)
 
@@ -205,7 +210,7 @@ class Dynamic(UnderLoad):
         self.assert_said(
             done, f"Removed KRaft controller {gone} with directory id {former}")
         self.refused(cluster.remove(gone, former, check=False), "not among the voters")
-        # The newcomer counts: the quorum survives the loss of one more of the first.
+        # The new voter counts toward the majority, so the quorum survives the loss of another original voter.
         killed = cluster.leader()
         cluster.nodes[killed].kill()
         waited("another leader", lambda: cluster.leader() != killed)
@@ -221,7 +226,8 @@ class Dynamic(UnderLoad):
         cluster.format_newcomer(wiped)
         cluster.nodes[wiped].start()
         cluster.nodes[wiped].wait_ready()
-        # It does not vote under the old name, and its new one is taken.
+        # The voter set still has the old directory ID, under which the node cannot vote. The node cannot be added with
+        # its new directory ID while its node ID is in the set.
         self.assertEqual(cluster.voters()[wiped], former)
         self.refused(cluster.add(wiped, check=False), "already among the voters")
         cluster.remove(wiped, former)
@@ -236,7 +242,7 @@ class Dynamic(UnderLoad):
         cluster.remove(first)
         waited("another leader", lambda: cluster.leader() != first)
         self.assertNotIn(first, cluster.voters())
-        # Whoever left follows, and is not needed.
+        # The removed voter is now an observer, and the quorum does not need it.
         second = cluster.leader()
         cluster.nodes[first].kill()
         cluster.remove(second, direct=True)
@@ -265,7 +271,7 @@ class Dynamic(UnderLoad):
             cluster.tool("--command-config", cluster.nodes[14].config, "add-controller",
                          check=False), "formatted")
         cluster.format_newcomer(14)
-        # It does not run: nobody answers at its address.
+        # The controller is not running, so the leader cannot reach its endpoint.
         self.refused(
             cluster.tool("--command-config", cluster.nodes[14].config, "add-controller",
                          check=False), "does not answer")
@@ -307,7 +313,7 @@ class Dynamic(UnderLoad):
         node.wait_ready()
         waited("the new address is known",
                lambda: f":{port}" in (cluster.status() or {}).get("CurrentVoters", ""))
-        # It is found there by whoever asks for its vote.
+        # After this kill, the quorum depends on reaching the moved voter at its new address.
         other = next(n for n in (11, 12, 13) if n not in (moved, cluster.leader()))
         cluster.nodes[other].kill()
         self.finish()
@@ -331,7 +337,7 @@ class StaticToDynamic(UnderLoad):
         self.assertEqual(sorted(cluster.voters()), [11, 12, 13])
         shown = run("features", "--bootstrap-server", cluster.bootstrap, "describe").stdout
         self.assertRegex(shown, r"kraft.version.*FinalizedVersionLevel: 1")
-        # Restarted with the old settings, whose voters are now only history.
+        # Restart a node with its old static voter config, which the voter set in the log now overrides.
         restarted = next(n for n in (11, 12, 13) if n != cluster.leader())
         self.assertEqual(cluster.nodes[restarted].terminate(), 0)
         cluster.nodes[restarted].start()

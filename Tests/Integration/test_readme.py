@@ -1,4 +1,4 @@
-"""The commands of the README do what it says, word for word but for ports and directories."""
+"""Runs the README's commands verbatim, except for ports and directories, and checks their results."""
 
 import glob
 import os
@@ -30,7 +30,7 @@ class Pages(unittest.TestCase):
 
 class Readme(Page):
     def plan(self, target):
-        """What make would do, said as if this were not run by make already."""
+        """Returns the output of `make --dry-run`, without the variables of an enclosing make invocation."""
         own = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
         return subprocess.run(
             ["make", "--dry-run", target], cwd=ROOT, env=own, capture_output=True, text=True,
@@ -135,14 +135,14 @@ class FromKafka(Page):
         shell("printf 'a\\t1\\nb\\t2\\n' | martlet console-producer --bootstrap-server "
               "localhost:9092 --topic orders --reader-property parse.key=true")
         (before,) = found["What to check first"]
-        # A file-limit warning is the machine's business.
+        # Accept exit status 2, because a warning about the open file limit depends on the machine.
         self.assertIn("0 errors", shell(before + " || [ $? -eq 2 ]"))
         said = "".join(shell(script) for script in found["Moving topics"])
         self.assertIn("Created topic orders.", said)
         self.assertIn("orders:0:2\n", said)
         self.assertRegex(said, r"billing\s+orders\s+0\s+0")
         (after,) = found["Afterwards"]
-        # A quorum of one controller is a warning.
+        # Accept exit status 2, because a quorum with one controller causes a warning.
         self.assertIn("agree on offsets 0 to 1", shell(after + " || [ $? -eq 2 ]"))
 
 

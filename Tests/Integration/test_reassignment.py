@@ -1,4 +1,4 @@
-"""Moving replicas between brokers and directories with the tool, under load, with throttles and a kill in the middle."""
+"""Tests moving replicas between brokers and directories with `reassign-partitions`, with load, throttles and kills."""
 
 import json
 import os
@@ -25,7 +25,7 @@ class Reassignment(unittest.TestCase):
         return path
 
     def plan(self, topic, replicas, directories=None):
-        """The file of moves of partitions 0, 1, … of a topic."""
+        """Writes a reassignment JSON file for partitions 0, 1, … of a topic, and returns its path."""
         entries = [{"topic": topic, "partition": number, "replicas": list(brokers)}
                    for number, brokers in enumerate(replicas)]
         if directories:
@@ -89,7 +89,7 @@ class Reassignment(unittest.TestCase):
         self.assertEqual([tuple(p["replicas"]) for p in rollback["partitions"]], old)
         self.assertEqual(
             shown[-1], "Successfully started partition reassignments for orders-0,orders-1,orders-2,orders-3")
-        # The broker that gets replicas dies while it copies, and so does one that sends.
+        # Kill the destination broker while it copies. A source broker is killed during the rollback below.
         self.cluster.nodes[4].kill()
         load.wait_acknowledged(500)
         self.cluster.nodes[4].start()
@@ -104,7 +104,7 @@ class Reassignment(unittest.TestCase):
         self.assertIn("Clearing broker-level throttles on brokers 1,2,3,4", shown)
         self.assertIn("Clearing topic-level throttles on topic orders", shown)
         self.assertEqual(self.tool("--list"), ["No partition reassignments found."])
-        # And back, by the file that the tool has written, while its leader dies.
+        # Roll back with the plan that the tool printed, and kill a leader during the move.
         shown = self.tool("--execute", "--reassignment-json-file", self.file("back.json", rollback))
         self.cluster.nodes[2].kill()
         load.wait_acknowledged(500)
@@ -123,7 +123,7 @@ class Reassignment(unittest.TestCase):
             "offsets.json", {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": -1}]}))
         self.tool("--execute", "--reassignment-json-file", self.plan("orders", [(2,)]))
         self.wait_until("it has moved", lambda: self.replicas("orders")[0] == ([2], {2}))
-        # Nothing was ever written there.
+        # The new replica has never appended a record, but must keep its log end offset across a restart.
         self.cluster.nodes[2].kill()
         self.cluster.nodes[2].start()
         self.cluster.nodes[2].wait_ready()
@@ -144,7 +144,7 @@ class Reassignment(unittest.TestCase):
             ["Current partition reassignments:", "orders-0: replicas: 1,2,4,3. adding: 4. removing: 3."])
         shown = self.tool("--verify", "--reassignment-json-file", path)
         self.assertEqual(shown[1], "Reassignment of partition orders-0 is still in progress.")
-        # Others are not slowed down: records arrive at all three as before.
+        # The throttle does not affect the existing replicas, so an acks=all write is still fast.
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "acks": "all"})
         asked = time.monotonic()
         producer.produce("orders", b"x", partition=0)
@@ -198,7 +198,7 @@ class Reassignment(unittest.TestCase):
         shown = run("topics", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--topic", "orders").stdout
         self.assertIn("\tReplicationFactor: 2\t", shown)
         self.assertIn("\tAdding Replicas: 3\tRemoving Replicas: 1\t", shown)
-        # A plan that is done, or whose topic is gone, ends nobody else's limits.
+        # Verifying a plan that is complete, or whose topic was deleted, keeps the throttles of other reassignments.
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--delete", "--topic", "gone")
         past = self.plan("gone", [(2,)])
         self.assertEqual(self.tool("--verify", "--reassignment-json-file", past), [
@@ -231,11 +231,11 @@ class Reassignment(unittest.TestCase):
         shown = self.tool("--execute", "--reassignment-json-file", path)
         self.assertIn(
             f"Successfully started moving log directory to {place} for replica orders-0 with broker 3 ", shown)
-        # The replica is in its directory, and so the first is true, before the records are.
+        # The directory move can complete before the records are replicated, so wait for both messages.
         done = {"Reassignment of replica orders-0-3 completed successfully.",
                 "Reassignment of partition orders-0 is completed."}
         self.wait_until("it is there", lambda: done <= set(self.tool("--verify", "--reassignment-json-file", path)))
-        # It may have moved while it was empty: the directory comes with the first records.
+        # The replica may have moved while it was empty. Its directory is created with the first records.
         self.wait_until("its records are there", lambda: os.path.isdir(os.path.join(place, "orders-0")))
         self.assertEqual(len(read_all(self.cluster.bootstrap, "orders", 0)), 10)
 

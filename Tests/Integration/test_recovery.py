@@ -1,4 +1,4 @@
-"""Opening logs after a kill: on several threads, watched from outside, and bounded by the recovery point."""
+"""Tests log recovery after a kill: parallel loading, progress reporting, and skipping data below the recovery point."""
 
 import http.client
 import re
@@ -21,7 +21,7 @@ PAUSE = 0.1
 
 
 def tracing_is_possible():
-    """Why system calls cannot be delayed here; None if they can."""
+    """Returns the reason why strace cannot delay system calls on this machine, or None if it can."""
     if shutil.which("strace") is None:
         return "strace is not installed"
     tried = subprocess.run(["strace", "-o", "/dev/null", "true"], capture_output=True)
@@ -32,7 +32,7 @@ REFUSED = tracing_is_possible()
 
 
 def ask(node, path):
-    """Status and text of a probe; None if nobody answers."""
+    """Returns the status and body of an HTTP probe, or None if the node does not respond."""
     url = f"http://127.0.0.1:{node.cluster.http_port(node.number)}{path}"
     try:
         with urllib.request.urlopen(url, timeout=1) as answer:
@@ -61,7 +61,7 @@ class Recovery(unittest.TestCase):
         self.assertEqual([e for e in errors if e], [])
 
     def start_with_slow_directories(self):
-        """Each look into a directory takes a while, as on a disk that is busy."""
+        """Starts the node under strace, which delays every directory listing to simulate a busy disk."""
         output = open(self.node.log, "ab")
         self.node.process = subprocess.Popen(
             ["strace", "-D", "-f", "-o", "/dev/null", "-e", "trace=getdents64",
@@ -75,7 +75,7 @@ class Recovery(unittest.TestCase):
         return datetime.fromisoformat(lines[-1].split()[0].replace("Z", "+00:00")), lines[-1]
 
     def reopen(self, threads):
-        """Kills and starts the node; answers how long the logs took, and what the probes said meanwhile."""
+        """Kills and restarts the node. Returns the recovery time in seconds and the probe responses during startup."""
         self.node.kill()
         self.node.write_config(**{"num.recovery.threads.per.data.dir": threads})
         self.start_with_slow_directories()
@@ -113,7 +113,7 @@ class Recovery(unittest.TestCase):
     def test_a_log_of_an_old_format_stays_offline_alone(self):
         self.begin(2, 20_000)
         self.node.terminate()
-        # A message of format 1, as Kafka wrote them before 0.11: key `k`, value `v`.
+        # A message in format v1, which Kafka used before 0.11, with key `k` and value `v`.
         old = struct.pack(">qiIbbqi1si1s", 0, 24, 0, 1, 0, 1_500_000_000_000, 1, b"k", 1, b"v")
         path = f"{self.node.directory}/data/orders-0/{0:020}.log"
         with open(path, "wb") as file:
@@ -154,8 +154,9 @@ class Recovery(unittest.TestCase):
         with open(f"/proc/{self.node.process.pid}/io") as file:
             read = int(re.search(r"rchar: (\d+)", file.read()).group(1))
         print(f"read {read / 1e6:.1f} MB of 60", flush=True)
-        # Without it 70 MB. Of each log the index, and the snapshot of its producers, may be a MiB behind its point, and
-        # another quarter is read to know the producers' last batches: 10 MB at most.
+        # Without the recovery point, the node reads 70 MB. With it, each log's index and producer snapshot may lag the
+        # recovery point by 1 MiB, and another 0.25 MiB is read to find the producers' last batches: at most 10 MB in
+        # total.
         self.assertLess(read, 20_000_000)
 
 

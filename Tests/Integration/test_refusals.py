@@ -1,5 +1,7 @@
-"""What every tool says to names that nobody has and sizes that cannot be, of a cluster that is well: one sentence, exit
-code 1, in bounded time, and nothing is changed."""
+"""Tests how the tools reject unknown names and invalid values on a healthy cluster.
+
+Each tool must print a one-sentence error, exit with status 1 within the timeout, and change nothing.
+"""
 
 import json
 import os
@@ -10,7 +12,8 @@ import unittest
 from cluster import Cluster, run
 
 LONG = "x" * 250
-# Tool, its words, and what it says. PARTITIONS, PLAN … are files of those contents.
+# Each entry is (tool, arguments, expected message). Arguments such as NO-TOPIC and BEYOND stand for JSON files that
+# `setUpClass` creates.
 REFUSED = [
     ("topics", ["--describe", "--topic", "nope"], "Topic 'nope' does not exist"),
     ("topics", ["--delete", "--topic", "nope"], "Topic 'nope' does not exist"),
@@ -105,7 +108,7 @@ class Refusals(unittest.TestCase):
             with open(cls.files[name], "w") as file:
                 file.write(content)
 
-        # The first question for a group makes the topic that groups are kept in.
+        # The first group request creates the offsets topic, so send it before the test records the state.
         cls.tool("consumer-groups", ["--describe", "--group", "nope"])
 
     @classmethod
@@ -115,7 +118,7 @@ class Refusals(unittest.TestCase):
                    input="a line\n")
 
     def state(self):
-        # The epoch of features is the metadata's offset.
+        # Remove the features epoch, which is the metadata offset and keeps advancing.
         return [re.sub(r"Epoch: \d+", "", self.tool(name, words, check=True).stdout) for name, words in (
             ("topics", ["--describe"]), ("configs", ["--describe", "--entity-type", "topics"]),
             ("configs", ["--describe", "--broker", "1"]), ("features", ["describe"]),

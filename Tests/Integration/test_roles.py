@@ -1,4 +1,4 @@
-"""Nodes with one role each, several listeners, and the tools on a running cluster."""
+"""Tests dedicated controllers and brokers, multiple listeners, and tools on a running cluster."""
 
 import glob
 import json
@@ -38,7 +38,7 @@ def consume(bootstrap, topic, count):
 
 
 class Isolated(unittest.TestCase):
-    """Three controllers and three brokers, of the files in cluster-configs."""
+    """Tests three controllers and three brokers that are configured from the files in cluster-configs."""
 
     def setUp(self):
         self.cluster = Cluster(0)
@@ -58,7 +58,7 @@ class Isolated(unittest.TestCase):
         self.cluster.start()
 
     def moved(self, text, ports):
-        """The ports of the files, moved to this run's."""
+        """Replaces the ports in a config value with ports of this test run."""
         def port(found):
             number = int(found.group(2))
             if number >= self.cluster.port_base:
@@ -81,7 +81,7 @@ class Isolated(unittest.TestCase):
                     "--replication").stdout
         states = [line.split("\t")[-2].strip() for line in shown.splitlines()[1:]]
         self.assertEqual(sorted(states), ["Follower"] * 2 + ["Leader"] + ["Observer"] * 3)
-        # The active controller dies, then a broker that leads: writes go on.
+        # Writes continue after the active controller and then the partition leader are killed.
         self.cluster.nodes[self.cluster.controller()].kill()
         self.assertEqual(produce(self.bootstrap, "orders", [b"c"]), [None])
         metadata = AdminClient({"bootstrap.servers": self.bootstrap}).list_topics(timeout=10)
@@ -90,7 +90,7 @@ class Isolated(unittest.TestCase):
         self.cluster.nodes[leader].kill()
         self.assertEqual(produce(self.bootstrap, "orders", [b"d"]), [None])
         self.assertEqual(consume(self.bootstrap, "orders", 4), [b"a", b"b", b"c", b"d"])
-        # And both come back.
+        # Restart both killed nodes.
         for node in self.cluster.nodes.values():
             if node.process.poll() is not None:
                 node.start()
@@ -149,7 +149,7 @@ class Isolated(unittest.TestCase):
 
 
 class Listeners(unittest.TestCase):
-    """Two listeners for clients and one between brokers, with names of their own."""
+    """Tests two client listeners and one inter-broker listener, all with custom names."""
 
     def setUp(self):
         self.cluster = Cluster(3)
@@ -191,7 +191,7 @@ class Listeners(unittest.TestCase):
         inner, outer = (f"127.0.0.1:{self.inner(1)}", f"127.0.0.1:{self.outer(1)}")
         run("topics", "--bootstrap-server", inner, "--create", "--topic", "orders",
             "--partitions", "3", "--replication-factor", "3")
-        # acks=all: the followers come by the listener between brokers.
+        # With acks=all, this succeeds only if the followers replicate through the inter-broker listener.
         self.assertEqual(produce(outer, "orders", [b"v"]), [None])
         self.assertEqual(consume(inner, "orders", 1), [b"v"])
 
@@ -237,7 +237,7 @@ class Tools(unittest.TestCase):
             **{"batch.num.messages": 10, "enable.idempotence": True})
         self.assertEqual(set(errors), {None})
         node = self.cluster.nodes[self.cluster.leader("dumped", 0)]
-        # An orderly stop writes indexes and producer snapshots.
+        # A clean shutdown writes the indexes and producer snapshots.
         self.assertEqual(node.terminate(), 0)
         self.addCleanup(node.wait_ready)
         self.addCleanup(node.start)

@@ -1,4 +1,4 @@
-"""The tools for share groups on a running cluster, and on one that has none."""
+"""Tests the share group tools on a running cluster, and on a cluster with share groups disabled."""
 
 import json
 import signal
@@ -40,7 +40,10 @@ class ShareTools(unittest.TestCase):
         return process
 
     def topic(self, records=0, partitions=1):
-        """A topic named after the test, whose records are numbers, and a group of that name that begins with the first."""
+        """Creates a topic named after the test, with numbered records.
+
+        The share group of the same name starts at the earliest offset.
+        """
         name = self.id().split(".")[-1]
         self.cluster.create_topic(name, partitions, 3)
         self.tool("configs", "--alter", "--entity-type", "groups", "--entity-name", name,
@@ -50,18 +53,18 @@ class ShareTools(unittest.TestCase):
         return name
 
     def read(self, topic, count, *arguments, **more):
-        """What the console share consumer prints."""
+        """Runs the console share consumer, and returns the completed process."""
         return self.tool("console-share-consumer", "--topic", topic, "--group", topic, "--max-messages", str(count),
                          "--timeout-ms", "20000", *arguments, **more)
 
     def stands(self, group):
-        """Start offset and lag by topic and partition."""
+        """Maps (topic, partition) to the group's start offset and lag."""
         lines = self.groups("--describe", "--group", group).stdout.splitlines()
         self.assertEqual((lines[0], lines[1].split()), ("", ["GROUP", "TOPIC", "PARTITION", "START-OFFSET", "LAG"]))
         rows = [line.split() for line in lines[2:]]
         return {(row[1], int(row[2])): (row[3], row[4]) for row in rows}
 
-    # Reading
+    # Consuming
 
     def test_records_are_accepted_released_and_rejected(self):
         topic = self.topic(30)
@@ -83,7 +86,7 @@ class ShareTools(unittest.TestCase):
             for mode in ("sync", "async")]
         for member in members:
             self.assertEqual(json.loads(member.stdout.readline())["name"], "startup_complete")
-        # Read all the time: a member whose pipe is full stands still.
+        # Drain the output continuously, because a member blocks when its pipe is full.
         outputs = [[] for _ in members]
         readers = [threading.Thread(target=lambda member=member, output=output: output.extend(member.stdout))
                    for member, output in zip(members, outputs)]
@@ -105,7 +108,7 @@ class ShareTools(unittest.TestCase):
             seen += mine
             acknowledged += sum(event["count"] for event in told
                                 if event["name"] == "offsets_acknowledged" and event["success"])
-        # Each went to one of them.
+        # Each record was delivered to exactly one member.
         self.assertEqual(sorted(seen, key=int), [str(n) for n in range(400)])
         self.assertEqual(acknowledged, 400)
         self.assertEqual(self.stands(topic), {(topic, 0): ("400", "0")})
@@ -117,7 +120,7 @@ class ShareTools(unittest.TestCase):
         return path
 
     def wait_for_members(self, group, count):
-        """Until so many members have the only partition of their topic."""
+        """Waits until `count` members are assigned the topic's only partition."""
         for _ in range(300):
             rows = [line.split() for line in self.groups(
                 "--describe", "--group", group, "--members", "--verbose", check=False).stdout.splitlines()[1:]]
@@ -142,7 +145,7 @@ class ShareTools(unittest.TestCase):
         while not told or told[-1].get("value") != "100":
             told.append(json.loads(member.stdout.readline()))
         leader.kill()
-        # Nobody may wait for a pipe that is full.
+        # Drain the output, so that the consumer does not block on a full pipe.
         rest = threading.Thread(target=lambda: told.extend(events(member.stdout.read())))
         rest.start()
         writer.communicate(timeout=LIMIT)
@@ -152,7 +155,7 @@ class ShareTools(unittest.TestCase):
         member.send_signal(signal.SIGTERM)
         rest.join(LIMIT)
         self.assertEqual((member.wait(LIMIT), writer.returncode), (0, 0), member.stderr.read())
-        # What was acknowledged when the leader died may come again.
+        # Records that were being acknowledged when the leader died may be redelivered.
         seen = {event["value"] for event in told if event["name"] == "record_data"}
         self.assertEqual(seen, {str(n) for n in range(600)})
 
@@ -167,7 +170,7 @@ class ShareTools(unittest.TestCase):
                 self.assertTrue(event["success"], event)
                 for name, count in event["ackTypeCounts"].items():
                     counts[name] = counts.get(name, 0) + count
-        # Those that were renewed come again, and are rejected then.
+        # Renewed records are returned again, and are then rejected.
         self.assertEqual(counts, {"ACCEPT": 20, "REJECT": 20, "RENEW": 10})
         self.assertEqual(self.stands(topic), {(topic, 0): ("40", "0")})
 

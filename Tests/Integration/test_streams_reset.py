@@ -1,4 +1,4 @@
-"""`streams-application-reset`, with an ordinary group standing for the application."""
+"""Tests `streams-application-reset`, with a plain consumer group in place of a Streams application."""
 
 import os
 import signal
@@ -20,7 +20,7 @@ class StreamsReset(unittest.TestCase):
         cls.cluster.start()
 
     def setUp(self):
-        """An application of its own, which has read all 30 records of each of two partitions."""
+        """Creates a group for this test that has consumed all 60 records of a two-partition input topic."""
         self.application = self.id().split(".")[-1]
         self.input = f"{self.application}-input"
         self.cluster.create_topic(self.input, 2)
@@ -37,7 +37,7 @@ class StreamsReset(unittest.TestCase):
                          "--input-topics", topics or self.input, *arguments, check=check)
 
     def offsets(self):
-        """What the group has committed, by partition."""
+        """Returns the group's committed offsets by partition."""
         lines = self.tool("consumer-groups", "--describe", "--group", self.application).stdout.splitlines()[2:]
         return {int(cells[2]): int(cells[3]) for cells in (line.split() for line in lines)}
 
@@ -108,7 +108,7 @@ class StreamsReset(unittest.TestCase):
         self.addCleanup(process.kill)
         while "partitions_assigned" not in process.stdout.readline():
             self.assertIsNone(process.poll())
-        # It is stopped, and its session goes on.
+        # Pause the consumer. It remains a group member until its session expires.
         process.send_signal(signal.SIGSTOP)
         refused = self.reset(check=False)
         self.assertEqual((refused.returncode, refused.stdout), (1, ""))

@@ -1,4 +1,4 @@
-"""Clusters whose every connection is encrypted, and whose nodes know each other by their certificates."""
+"""Tests clusters in which every connection uses TLS and nodes authenticate each other by certificate."""
 
 import hashlib
 import socket
@@ -15,7 +15,7 @@ NEVER = 20
 
 
 class Encrypted(unittest.TestCase):
-    """Three nodes over mutual TLS, and an operator who has a certificate too."""
+    """A base class with three nodes that use mutual TLS, and an admin client certificate."""
 
     settings = {}
 
@@ -66,7 +66,7 @@ class Nodes(Encrypted):
         self.tool("console-producer", "--topic", topic, input="\n".join(lines))
         read = self.tool("console-consumer", "--topic", topic, "--from-beginning", "--max-messages", "40").stdout
         self.assertEqual(sorted(read.splitlines()), sorted(lines))
-        # `--command-property` and the older names of the file do as well.
+        # The older options `--consumer.config` and `--consumer-property` also work.
         old = run("console-consumer", "--bootstrap-server", self.cluster.bootstrap, "--topic", topic, "--from-beginning",
                   "--max-messages", "1", "--consumer.config", self.admin, "--consumer-property", "client.id=old")
         self.assertIn(old.stdout.strip(), lines)
@@ -88,7 +88,7 @@ class Nodes(Encrypted):
         self.assertLess(gap, NEVER)
 
     def shown(self, number):
-        """What identifies the certificate that a node shows to who connects now."""
+        """Returns the SHA-256 fingerprint of the certificate that a node presents to a new connection."""
         context = ssl.create_default_context(cafile=self.certificates.authority)
         context.load_cert_chain(self.certificates.path("admin.pem"))
         with socket.create_connection(("127.0.0.1", self.cluster.port(number)), timeout=10) as plain:
@@ -105,7 +105,7 @@ class Nodes(Encrypted):
             before = self.shown(1)
             self.certificates.make("node-1")
             self.assertEqual(self.shown(1), before)
-            # The same words: what they name is read anew.
+            # Setting the same path again makes the node reload the keystore.
             self.tool("configs", *alter)
             self.wait_for(lambda: self.shown(1) != before, "another certificate")
         kept = self.shown(1)
@@ -145,7 +145,7 @@ class Nodes(Encrypted):
         self.wait_for(lambda: "security.protocol must be SSL" in self.log(), "a line of the log")
 
     def metric(self, name):
-        """The sum over all nodes."""
+        """Returns the sum of a metric over all nodes."""
         lines = [line for node in self.cluster.nodes.values() for line in node.metrics().splitlines()]
         return sum(float(line.split()[-1]) for line in lines if line.startswith(name))
 
@@ -180,7 +180,7 @@ class Nodes(Encrypted):
 
 
 class Principals(Encrypted):
-    """Access rules name the users of certificates."""
+    """Tests ACLs for principals that are derived from client certificates."""
 
     settings = {
         "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",

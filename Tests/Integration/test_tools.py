@@ -1,4 +1,4 @@
-"""The tools on a running cluster, on one that is not there, and on one that says nothing."""
+"""Tests the tools against a running cluster, an unreachable cluster and an unresponsive cluster."""
 
 import concurrent.futures
 import contextlib
@@ -28,7 +28,7 @@ def events(text):
 class OnACluster(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        # A client saves up no more than a second's worth of its quota.
+        # Limit a client's burst to one second's worth of its quota.
         cls.cluster = Cluster(3, quota_window_num="2")
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
@@ -140,7 +140,7 @@ class OnACluster(unittest.TestCase):
         read = self.tool("console-consumer", "--topic", topic, "--from-beginning", "--isolation-level",
                          "read_committed", "--max-messages", "900", "--timeout-ms", "20000", check=True).stdout
         self.assertEqual(len(read.splitlines()), 900)
-        # Each commit leaves a marker in each partition that it touched.
+        # Each commit writes a marker to every partition in the transaction.
         ends = self.tool("get-offsets", "--topic", topic, check=True).stdout
         self.assertGreater(sum(int(line.split(":")[2]) for line in ends.splitlines()), 903)
         self.tool("transactions", "forceTerminateTransaction", "--transactionalId", topic, check=True)
@@ -199,7 +199,7 @@ class OnACluster(unittest.TestCase):
                     commits[-1]["offsets"], [{"topic": topic, "partition": 0, "offset": 100}])
 
     def left(self, group):
-        """Whether nobody is in a group."""
+        """Returns whether the group has no active members."""
         said = self.tool("consumer-groups", "--describe", "--group", group, "--members", check=False)
         return "has no active members" in said.stdout + said.stderr
 
@@ -272,7 +272,7 @@ class OnACluster(unittest.TestCase):
         self.addCleanup(process.kill)
         self.addCleanup(os.close, typing)
         os.write(typing, b"one\ntwo\n")
-        # Both lines are taken when the pipe is empty.
+        # Once the pipe is empty, the producer has read both lines.
         deadline = time.monotonic() + LIMIT
         while select.select([intake], [], [], 0)[0]:
             self.assertLess(time.monotonic(), deadline)
@@ -361,8 +361,7 @@ class OnACluster(unittest.TestCase):
 
 
 class LosingProxy(threading.Thread):
-    """Stands before a node and passes everything on, but for the first answer to one kind of request, which is lost
-    with its connection."""
+    """A proxy for one node that drops the first response for one API key and closes that connection."""
 
     def __init__(self, port, behind, api):
         super().__init__(daemon=True)
@@ -389,7 +388,7 @@ class LosingProxy(threading.Thread):
         return size + connection.recv(int.from_bytes(size, "big"), socket.MSG_WAITALL)
 
     def serve(self, client):
-        """One request after the other, as tools ask."""
+        """Forwards one request at a time, which is how the tools send them."""
         with client, socket.create_connection(("127.0.0.1", self.behind)) as node, contextlib.suppress(OSError):
             while True:
                 request = self.frame(client)
@@ -428,7 +427,7 @@ class WithALostAnswer(unittest.TestCase):
         self.assertEqual(proxy.lost, 1)
         again = run(*create, check=False)
         self.assertEqual((again.returncode, "already exists" in again.stdout + again.stderr), (1, True))
-        # Not what was asked for.
+        # A retry still fails if the existing topic differs from the requested one.
         proxy.lost = 0
         other = run(*self.topics, "--create", "--topic", "made", "--partitions", "4", check=False)
         self.assertEqual((other.returncode, proxy.lost), (1, 1))
@@ -467,7 +466,7 @@ class WithANodeAway(unittest.TestCase):
         self.check_the_doctor_without_a_quorum(cluster, away)
 
     def check_the_doctor_without_a_quorum(self, cluster, away):
-        """One of three is left: it cannot say who leads, and what it does say is told all the same."""
+        """With one of three nodes left, the quorum has no leader. `doctor` must still report its findings."""
         second = next(node for node in cluster.nodes.values() if node is not away)
         second.kill()
         left = next(n for n in cluster.nodes if n not in (away.number, second.number))
@@ -493,7 +492,7 @@ class WithANodeAway(unittest.TestCase):
             node.wait_ready()
 
 
-# Tools that ask a cluster, each with the least that it needs.
+# The tools that connect to a cluster, each with its minimal arguments.
 ASKING = {
     "topics": ["--list"],
     "configs": ["--describe", "--topic", "t"],
@@ -531,11 +530,11 @@ ASKING = {
     "doctor": [],
     "status": [],
 }
-# Tools that ask nobody, and the doors.
+# The tools that need no cluster connection, and the commands that start a server.
 ALONE = {
     "dump-log", "jmx", "metadata-shell", "server-stop", "storage", "up", "container-start", "reference", "server-start",
     "version", "help"}
-# Command lines that contradict themselves or make no sense.
+# Contradictory or invalid arguments for each tool.
 WRONG = {
     "topics": ["--list", "--create"],
     "configs": ["--describe", "--alter", "--topic", "t"],
@@ -586,7 +585,7 @@ class ServerStop(unittest.TestCase):
     def test_it_stops_the_nodes_that_are_meant(self):
         cluster = Cluster(1)
         self.addCleanup(cluster.stop)
-        # An id that no other test has: whoever else runs here goes on.
+        # Use a unique node ID, so that `server-stop` does not stop the nodes of other tests.
         node = cluster.nodes[1]
         identity = 1_000_000 + PORT_BASE
         node.write_config(node_id=identity, controller_quorum_voters=(
@@ -600,7 +599,7 @@ class ServerStop(unittest.TestCase):
 
 
 class Installed(unittest.TestCase):
-    """What `make install` puts in place, of the binary under test."""
+    """Tests the files that `make install` installs for the binary under test."""
 
     @classmethod
     def setUpClass(cls):
@@ -653,7 +652,7 @@ class Installed(unittest.TestCase):
 
 
 class Shell(unittest.TestCase):
-    """The metadata shell on the snapshot that formatting wrote, in a pipe and at a terminal."""
+    """Tests the metadata shell on the bootstrap snapshot, with piped input and on a terminal."""
 
     @classmethod
     def setUpClass(cls):
@@ -740,7 +739,7 @@ class WithoutACluster(unittest.TestCase):
             "container-start", "version", "help"})
 
     def all(self, table, server):
-        """Runs every line of a table, a few side by side; answers with name, result and seconds."""
+        """Runs every command in `table`, four at a time. Returns (name, completed process, seconds) for each."""
         def one(item):
             name, words = item
             words = [self.offsets if word == "OFFSETS" else word for word in words]
@@ -768,7 +767,7 @@ class WithoutACluster(unittest.TestCase):
 
     def test_a_cluster_that_is_not_there_is_told_in_a_sentence(self):
         with socket.socket() as closed:
-            # Bound and not listening: nobody else takes the port, and connections are refused.
+            # Bind without listening, so that no other process takes the port and connections are refused.
             closed.bind(("127.0.0.1", PORT_BASE + 290))
             self.check_sentences(f"127.0.0.1:{PORT_BASE + 290}", "could be reached within")
 

@@ -1,7 +1,7 @@
-"""A cluster is rolled to another build and back, node by node, under load; then its features are raised.
+"""Tests a rolling upgrade and rollback under load, followed by a feature upgrade.
 
-MARTLET_PREVIOUS_BINARY is the build that it comes from (`make upgrade-drill FROM=…` makes one). Without it both
-are the same program: what differs then is the level of the metadata, 4.2 until the end and 4.3 afterwards.
+MARTLET_PREVIOUS_BINARY is the build to upgrade from (`make upgrade-drill FROM=…` builds one). If it is unset, both
+builds are the same binary, and only metadata.version changes, from 4.2 to 4.3 at the end.
 """
 
 import os
@@ -62,13 +62,13 @@ class Upgrade(unittest.TestCase):
         return found.offset
 
     def roll(self, binary, load, offset):
-        """Every node once, the active controller last; what the group committed before is there afterwards."""
+        """Restarts every node with `binary`, the active controller last, and checks that committed offsets survive."""
         self.commit(offset)
         active = self.cluster.controller()
         began = time.monotonic()
         for node in sorted(self.cluster.nodes.values(), key=lambda node: node.number == active):
             self.assertEqual(node.terminate(), 0, node.tail())
-            # More than one batch of each partition is written while it is away.
+            # Write several batches to each partition while the node is down.
             load.wait_acknowledged(500)
             node.binary = binary
             node.start()
@@ -87,7 +87,7 @@ class Upgrade(unittest.TestCase):
             self.assertEqual(self.level(), OLD_LEVEL)
         self.tool("features", "upgrade", "--release-version", NEW_RELEASE)
         self.assertEqual(self.level(), NEW_LEVEL)
-        # The new level is what a node finds that starts afterwards, and what a topic is made under.
+        # Topic creation and node restarts must work at the new metadata.version.
         self.tool("topics", "--create", "--topic", "after", "--partitions", "1")
         self.roll(BINARY, load, offset=4)
         self.assertEqual(self.level(), NEW_LEVEL)

@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
-"""Proves that the simulator finds bugs: mutants.py [MUTANT...] [options]
+"""Mutation testing for the simulator: mutants.py [MUTANT...] [options]
 
-Each NN-name.patch beside this file breaks one rule of Martlet. It is applied to a copy of the tree, the door
-`simulate` is built from that in release mode, and seeds are played from 1 on until one catches the mutant, by a
-rule of the checker or by a trap of the broken code. All mutants are met by the same clusters, workload and faults:
-those of `make simulate`. At the end the tree without a mutant plays all the seeds that were needed, and must pass.
+Each NN-name.patch in this directory introduces one bug into Martlet. The script applies it to a copy of the source
+tree, builds the `simulate` executable in release mode, and runs seeds from 1 upward until one catches the mutant
+through an invariant violation or a crash. Mutants run with the clusters, workload and faults of `make simulate`.
+Finally, the unmodified tree runs all the seeds that were needed, and must pass.
 
-MUTANT is a part of a name; all are tried if none is given. What was found is noted in .build/mutants/found.json, by
-the sources and the patch: a run that was ended, or ran out of its `--minutes`, is gone on with by the next. The exit
-code is 1 if a mutant survives or is not tried to its end, if a patch does not apply or build, or if the tree itself fails.
+MUTANT is a substring of a patch name. By default, all mutants run. Results are cached in .build/mutants/found.json,
+keyed by the sources and the patch, so the next run resumes one that was interrupted or reached its `--minutes` limit.
+The exit code is 1 if a mutant survives or is not finished, if a patch does not apply or build, or if the unmodified
+tree fails.
 """
 
 import argparse
@@ -31,18 +32,18 @@ TOP = HERE.parent.parent
 WORK = TOP / ".build" / "mutants"
 TREE = WORK / "tree"
 FOUND = WORK / "found.json"
-# How often it is said how far a mutant is, and noted.
+# The interval at which a mutant's progress is printed and saved.
 TELLING_SECONDS = 20
-# A mutant changes a file or two: only these are compiled again, not all of their room and what stands on it.
+# A mutant changes only one or two files. Compile incrementally instead of rebuilding their module and its dependents.
 FILE_BY_FILE = ["-Xswiftc", "-no-whole-module-optimization", "-Xswiftc", "-incremental"]
 
 
 class Failure(Exception):
-    """The mutant cannot be tried."""
+    """The mutant could not be applied, built or run."""
 
 
 class OutOfTime(Exception):
-    """The run ends before this is done; the next goes on."""
+    """The time limit was reached. The next run resumes from the saved progress."""
 
 
 class Mutant:
@@ -54,7 +55,7 @@ class Mutant:
         self.kind = re.findall(r"^Seeds: (--\w+)$", patch.read_text(), re.MULTILINE) if patch else []
         self.seed = None
         self.rule = ""
-        # Every seed up to this one was passed.
+        # All seeds up to and including this one have passed.
         self.passed = 0
         self.seconds = 0.0
         self.failure = None
@@ -63,9 +64,9 @@ class Mutant:
         return self.seed is not None or self.passed >= last
 
     def apply(self, *options):
-        # Files change for other reasons: one line of context beside the change must do.
+        # Require only one line of context, so that the patch survives unrelated changes to the file.
         command = ["git", "apply", "-C1", *options, str(self.patch)]
-        # The copy is no part of the repository around it.
+        # Keep git from treating the copy as part of the enclosing repository.
         environment = dict(os.environ, GIT_CEILING_DIRECTORIES=str(WORK))
         done = subprocess.run(command, cwd=TREE, capture_output=True, text=True, env=environment)
         if done.returncode != 0:
@@ -73,7 +74,7 @@ class Mutant:
 
 
 def copy_tree():
-    """Brings the copy up to date, leaving files alone that are as they should be: their builds stay good."""
+    """Updates the copy of the source tree. Unchanged files are not touched, so that they are not recompiled."""
     listed = subprocess.run(
         ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "Package.swift", "Sources", "Tests"],
         cwd=TOP, capture_output=True, check=True,
@@ -110,7 +111,7 @@ def build(mutant, prefix):
 
 
 class Notes:
-    """What is known of each mutant of these very sources, from this run and earlier ones."""
+    """A persistent cache of each mutant's results, keyed by a hash of the sources and the patch."""
 
     def __init__(self, is_fresh):
         self.lock = threading.Lock()
@@ -141,7 +142,7 @@ class Notes:
 
 
 class Clock:
-    """When the run must end, and how far it is."""
+    """The deadline and the progress of a run."""
 
     def __init__(self, minutes, count):
         self.began = time.monotonic()
@@ -161,7 +162,7 @@ class Clock:
 
 
 def hunt(mutant, last, prefix, notes, clock):
-    """Plays seeds from the first that is not known to pass, in one process, until one fails."""
+    """Runs seeds in one process until one fails, starting after the last seed that is known to pass."""
     began = told = time.monotonic()
     environment = dict(os.environ, SWIFT_BACKTRACE="enable=yes,color=no,interactive=no,limit=16,threads=crashed")
     command = [*prefix, str(mutant.binary), "--until-failure", *mutant.kind, f"{mutant.passed + 1}-{last}"]
@@ -208,7 +209,7 @@ def rule_of(lines):
 
 
 def trap(report):
-    """Where the code stopped itself: the first frame of ours in Swift's own report."""
+    """Describes a crash by its fatal error message, or else by the first Martlet frame in Swift's backtrace."""
     fatal = re.search(r"Fatal error: (.*)", report)
     if fatal:
         return "trap: " + fatal.group(1)
@@ -237,7 +238,7 @@ def tell(mutant, last):
 
 
 def hunt_all(mutants, last, order, prefix, notes, clock):
-    """With two jobs one mutant is built while the one before plays."""
+    """Builds and runs all mutants. With two jobs, the next mutant is built while the previous one runs."""
     built = queue.Queue(maxsize=2)
 
     def player():
@@ -274,7 +275,7 @@ def hunt_all(mutants, last, order, prefix, notes, clock):
 
 
 def check_tree(mutants, last, prefix, notes, clock):
-    """The tree without a mutant must pass the seeds that were needed. Whether it does."""
+    """Returns whether the unmodified tree passes all the seeds that the mutants needed."""
     kinds = sorted({tuple(mutant.kind) for mutant in mutants})
     return all([
         check_tree_with([m for m in mutants if tuple(m.kind) == kind], last, prefix, notes, clock) for kind in kinds])

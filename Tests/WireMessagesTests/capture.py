@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Records what real clients send, for `captured.txt`:
+"""Records the requests of real clients for `captured.txt`.
 
     MARTLET_BINARY=.build/debug/martlet .venv/bin/python Tests/WireMessagesTests/capture.py [SARAMA] > captured.txt
 
-One node advertises the address of a proxy, which keeps each request frame that it passes on. SARAMA is the
-program built from Tests/Conformance/Programs/sarama. A line is `client TAB key TAB version TAB frame in hex`,
-one for each client, key and version: the longest frame of at most 400 bytes.
+A single node advertises the address of a proxy, which records the request frames that it forwards. SARAMA is the
+program built from Tests/Conformance/Programs/sarama. The output has one line for each client, API key and version, in
+the form `client TAB key TAB version TAB frame in hex`. It holds the longest frame of at most 400 bytes.
 """
 
 import asyncio
@@ -24,7 +24,7 @@ FRAME_MAX = 400
 
 
 class Recorder:
-    """A TCP proxy before one server that keeps the requests of its clients."""
+    """A TCP proxy in front of one server that records client requests."""
 
     def __init__(self, port, target):
         self.target = target
@@ -51,7 +51,7 @@ class Recorder:
                     keep(data[4:size])
                     data = data[size:]
         except OSError:
-            pass  # One side has gone: so goes the other.
+            pass  # One side disconnected, so close both.
         for side in (source, sink):
             side.close()
 
@@ -152,7 +152,7 @@ def sarama(servers, program, version):
         subprocess.run(
             [program, command, servers, "captured-by-sarama", "5"], env=environment, check=True,
             stdout=subprocess.DEVNULL, timeout=60)
-    # There is one broker only, so that the last of its questions is answered otherwise than it wants.
+    # Ignore the exit status. With only one broker, the program's last request does not get the response it expects.
     subprocess.run(
         [program, "admin", servers, "admin-of-sarama", "0"], env=environment, timeout=60,
         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)

@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
-"""A second codec for the schemas, written from Sources/WireSchema/Grammar.md alone.
+"""An independent codec for the message schemas, written only from Sources/WireSchema/Grammar.md.
 
-It shares no code and no author's habits with the Swift generator, so that a mistake must be made twice to
-go unseen. Used as a module by conformance tests, and from the command line:
+It shares no code or design with the Swift generator, so a bug goes unnoticed only if both have it. Conformance tests
+import it as a module. It also has two commands:
 
-    independent_codec.py check DUMP        compare a dump of the Swift tests with our own encoding
-    independent_codec.py golden > FILE     print messages of seeded random values with their bytes
+    independent_codec.py check DUMP        compare a dump from the Swift tests with this codec's encoding
+    independent_codec.py golden > FILE     print the encodings of messages with seeded random values
 
-A dump line is `name TAB version TAB hex TAB value`, the value as JSON with the names that Swift has for the
-fields (Sources/WireMessages/WireMessages.md).
+A dump line is `name TAB version TAB hex TAB value`. The value is JSON with the Swift field names
+(Sources/WireMessages/WireMessages.md).
 """
 import glob
 import json
@@ -40,7 +40,7 @@ def parse_field(words, outer):
     nullable_always = kind.endswith("?")
     kind = kind.rstrip("?")
     field["array"] = kind.startswith("[")
-    field["type"] = kind.strip("[]").replace("identifier", "string")  # the same on the wire
+    field["type"] = kind.strip("[]").replace("identifier", "string")  # encoded like a string
 
     def range_or(default):
         return parse_range(words.pop(0), default) if words and re.match(r"v\d", words[0]) else default
@@ -63,7 +63,7 @@ def parse_field(words, outer):
 
 
 def parse(text):
-    """The messages of a file, by name."""
+    """Parses a schema file, and returns its messages by name."""
     api, key, about, messages, stack = None, None, [], {}, []
     for line in text.split("\n"):
         if not line.strip() or line.lstrip().startswith("#"):
@@ -115,7 +115,7 @@ def parse(text):
 
 
 def link(message):
-    """A struct that lines below a field define is known in the whole message; so are common ones."""
+    """Makes inline and common struct definitions available by name throughout the message."""
     defined = {}
 
     def visit(fields):
@@ -181,7 +181,7 @@ def varint(value):
 
 
 def length(size, compact, form):
-    """`size` is None for null."""
+    """Encodes a length prefix. `size` is None for a null value."""
     if compact:
         return varint(0 if size is None else size + 1)
     return struct.pack(form, -1 if size is None else size)
@@ -248,7 +248,7 @@ def encode(message, value, version):
 # -- decoding ------------------------------------------------------------------------------------------
 
 class Reader:
-    """Bytes, from the front."""
+    """A sequential reader over a byte string."""
 
     def __init__(self, data):
         self.data, self.place = data, 0
@@ -271,7 +271,7 @@ class Reader:
                 return value
 
     def length(self, compact, form):
-        """None for null."""
+        """Reads a length prefix. Returns None for a null value."""
         size = self.varint() - 1 if compact else self.number(form)
         return None if size < 0 else size
 
@@ -319,7 +319,7 @@ def decode_struct(message, fields, version, reader):
 
 
 def decode(message, data, version):
-    """The fields by name; `data` must be used up."""
+    """Decodes a message into its fields by name, and asserts that no bytes remain."""
     reader = Reader(data)
     value = decode_struct(message, message["fields"], version, reader)
     assert reader.place == len(data), "%d bytes are left" % (len(data) - reader.place)
@@ -379,7 +379,7 @@ def swift_name(name):
 
 
 def schema_names(message, fields, value):
-    """A dumped struct with the names of the schema. Every name must be accounted for."""
+    """Converts a dumped struct's Swift field names to schema names, and asserts that no field is left over."""
     rest, out = dict(value), {}
     for field in fields:
         item = rest.pop(swift_name(field["name"]))
@@ -415,8 +415,10 @@ def check(path):
 
 
 def samples(most=160):
-    """For each message at each version a random value and its bytes: of eight the longest within `most`, else
-    the shortest."""
+    """Yields a random value and its encoding for each version of each message.
+
+    Of eight candidates, it picks the longest encoding of at most `most` bytes, or the shortest if none fits.
+    """
     rng = random.Random(20)
     for message in load().values():
         for version in range(message["versions"][0], message["versions"][1] + 1):
