@@ -64,8 +64,8 @@ class Operations(Page):
     def test_index(self):
         self.nodes()
         said = self.play("docs/operations/README.md")
-        self.assertIn("0 errors", said["Whenever something is odd"])
-        self.assertRegex(said["What to watch"], r"process_open_fds \d+")
+        self.assertIn("0 errors", said["Troubleshooting"])
+        self.assertRegex(said["Monitoring"], r"process_open_fds \d+")
 
     def test_every_metric_of_the_index_exists(self):
         self.nodes()
@@ -93,7 +93,7 @@ class Operations(Page):
     def test_security(self):
         self.configs()
         said = self.play("docs/operations/security.md")
-        self.assertIn("certificatesRenewed", said["A new certificate"])
+        self.assertIn("certificatesRenewed", said["Rotate a certificate"])
 
     def test_deploy(self):
         self.configs()
@@ -108,13 +108,13 @@ class Operations(Page):
     def test_reassign(self):
         self.nodes(4)
         said = self.play("docs/operations/reassign.md")
-        self.assertNotRegex(said["The move"], r"Replicas: \S*1")
-        self.assertIn('"partitions":[]', said["A broker for good"])
+        self.assertNotRegex(said["Execute the plan"], r"Replicas: \S*1")
+        self.assertIn('"partitions":[]', said["Decommission a broker"])
 
     def test_upgrade(self):
         self.nodes()
         said = self.play("docs/operations/upgrade.md")
-        self.assertRegex(said["One node after the other"], r"(?m)^3$")
+        self.assertRegex(said["Rolling restart"], r"(?m)^3$")
 
     def test_backup(self):
         self.nodes()
@@ -126,7 +126,7 @@ class Operations(Page):
     def test_disks(self):
         self.nodes()
         said = self.play("docs/operations/disks.md")
-        self.assertIn("orders-0", said["Failing"])
+        self.assertIn("orders-0", said["Failed disk"])
 
     def test_resize_quorum(self):
         self.nodes()
