@@ -32,7 +32,7 @@ public final class SimulatedNode: @unchecked Sendable {
     private let timeline: Timeline
     private var entropy: PRNG
     /// The number of the current process incarnation, starting at 1.
-    private var life = 0
+    private(set) var life = 0
     private var process: SimulatedProcess?
     private let hasListenerLoop: Bool
     /// The server and loops of each incarnation.

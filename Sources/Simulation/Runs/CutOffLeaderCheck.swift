@@ -36,6 +36,7 @@ public struct CutOffLeaderCheck {
             cluster.cut(from: leader, to: other)
             cluster.cut(from: other, to: leader)
         }
+        let lives = cluster.nodes.map(\.life)
         cluster.time.pass(Self.drainTime)
         var stalled = affected.map { (partition: $0, end: checker.committedEnd(of: $0)) }
         _ = cluster.time.pass(atMost: Self.limit - Self.drainTime) {
@@ -45,7 +46,10 @@ public struct CutOffLeaderCheck {
             }
             return stalled.isEmpty
         }
-        if let first = stalled.first, !cluster.time.isHalted {
+        // Some seeds cut a node's power when it truncates a log. The limit does not apply after such a second fault.
+        let isSingleFault =
+            cluster.nodes.allSatisfy(\.isRunning) && cluster.nodes.map(\.life) == lives
+        if let first = stalled.first, isSingleFault, !cluster.time.isHalted {
             let isWritable = history.end(of: first.partition) > first.end
             checker.report(
                 .cutOffLeadersAreLeft,
