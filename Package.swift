@@ -132,13 +132,83 @@ let package = Package(
 
         // Layer 4: drivers
         room(
-            "Broker",
+            "ServerCore",
+            [
+                "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Patterns",
+                "Cryptography", "SASL", "Configuration", "Records", "Telemetry", "Metadata",
+                "Replication", "Shares", "Security", "LogStorage",
+            ], exclude: ["ServerCore.md"]),
+        room(
+            "KRaftServer",
+            [
+                "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords",
+                "Configuration", "Records", "Telemetry", "Raft", "Metadata", "Controller",
+                "LogStorage", "ServerCore",
+            ], exclude: ["KRaftServer.md"]),
+        room(
+            "LogManager",
+            [
+                "Bytes", "Model", "Ports", "Configuration", "Telemetry", "LogStorage", "ServerCore",
+            ], exclude: ["LogManager.md"]),
+        room(
+            "RequestPipeline",
+            [
+                "Bytes", "Model", "Ports", "Wire", "InternalRecords", "Cryptography", "SASL",
+                "Configuration", "Telemetry", "Metadata", "Security", "ServerCore",
+            ], exclude: ["RequestPipeline.md"]),
+        room(
+            "Replicas",
+            [
+                "Bytes", "Model", "Ports", "Wire", "WireMessages", "Compression", "Configuration",
+                "Records", "Telemetry", "Metadata", "Replication", "ProducerState", "Transactions",
+                "LogStorage", "ServerCore", "LogManager",
+            ], exclude: ["Replicas.md"]),
+        room(
+            "Coordinators",
             [
                 "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Compression",
-                "Records", "Configuration", "Telemetry", "Raft", "Metadata", "Controller",
-                "Replication", "ProducerState", "Coordination", "Groups", "Transactions",
-                "Shares", "ShareState", "Security", "LogStorage", "Cryptography",
-                "Patterns", "SASL",
+                "Patterns", "Configuration", "Records", "Telemetry", "Metadata", "Replication",
+                "Coordination", "Groups", "Transactions", "ShareState", "Security", "LogStorage",
+                "ServerCore", "LogManager", "Replicas",
+            ], exclude: ["Coordinators.md"]),
+        room(
+            "ShareDelivery",
+            [
+                "Bytes", "Model", "Ports", "Wire", "WireMessages", "Configuration", "Records",
+                "Telemetry", "Metadata", "Replication", "ProducerState", "Coordination", "Shares",
+                "LogStorage", "ServerCore", "Replicas", "Coordinators",
+            ], exclude: ["ShareDelivery.md"]),
+        room(
+            "ClusterMembership",
+            [
+                "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords",
+                "Configuration", "Telemetry", "Raft", "Metadata", "Controller", "Replication",
+                "Security", "ServerCore", "KRaftServer", "LogManager", "RequestPipeline",
+            ], exclude: ["ClusterMembership.md"]),
+        room(
+            "RequestDispatch",
+            [
+                "Bytes", "Model", "Ports", "Wire", "WireMessages", "Metadata", "Controller",
+                "Replication", "Security", "ServerCore", "LogManager", "RequestPipeline",
+                "Replicas", "Coordinators", "ShareDelivery", "ClusterMembership",
+            ], exclude: ["RequestDispatch.md"]),
+        room(
+            "KafkaAPIs",
+            [
+                "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords", "Patterns",
+                "Cryptography", "Configuration", "Records", "Telemetry", "Raft", "Metadata",
+                "Controller", "Replication", "ProducerState", "Coordination", "Groups",
+                "Transactions", "ShareState", "Shares", "Security", "LogStorage", "ServerCore",
+                "KRaftServer", "LogManager", "RequestPipeline", "Replicas", "Coordinators",
+                "ShareDelivery", "ClusterMembership", "RequestDispatch",
+            ], exclude: ["KafkaAPIs.md"]),
+        room(
+            "Broker",
+            [
+                "Bytes", "Model", "Ports", "InternalRecords", "Configuration", "Telemetry", "Raft",
+                "Metadata", "Controller", "Replication", "LogStorage", "ServerCore", "KRaftServer",
+                "LogManager", "RequestPipeline", "Replicas", "ClusterMembership", "RequestDispatch",
+                "KafkaAPIs",
             ], exclude: ["Broker.md"]),
         room(
             "Client",
@@ -150,8 +220,8 @@ let package = Package(
             "Simulation",
             [
                 "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords",
-                "Configuration",
-                "Telemetry", "Records", "Metadata", "Raft", "LogStorage", "Broker", "Client",
+                "Configuration", "Telemetry", "Records", "Metadata", "Raft", "LogStorage",
+                "ServerCore", "Broker", "Client",
             ], exclude: ["Simulation.md"]),
         room(
             "Tools",
@@ -165,9 +235,8 @@ let package = Package(
         .executableTarget(
             name: "martlet",
             dependencies: [
-                "Bytes", "Model", "Ports", "Configuration", "Telemetry", "Broker", "Tools",
-                "Platform",
-                "Networking",
+                "Bytes", "Model", "Ports", "Configuration", "Telemetry", "ServerCore", "Broker",
+                "Tools", "Platform", "Networking",
             ],
             swiftSettings: houseSettings),
         .executableTarget(
@@ -186,7 +255,7 @@ let package = Package(
             swiftSettings: houseSettings),
         tests("BytesTests", ["Bytes"]),
         tests("ConfigurationTests", ["Configuration", "Model"]),
-        tests("House", ["Configuration", "Tools", "Broker", "Model", "Wire"]),
+        tests("House", ["Configuration", "Tools", "ServerCore", "RequestDispatch", "KafkaAPIs", "Model", "Wire"]),
         tests("TelemetryTests", ["Telemetry", "Bytes", "Model"]),
         tests("ModelTests", ["Model"]),
         tests(
@@ -228,15 +297,18 @@ let package = Package(
         tests(
             "BrokerTests",
             [
-                "Broker", "Bytes", "Model", "Ports", "Wire", "WireMessages", "InternalRecords",
-                "Configuration", "Telemetry", "Raft", "Metadata", "Controller", "LogStorage",
-                "Security", "SASL", "ShareState", "Shares", "TestSupport",
+                "ServerCore", "KRaftServer", "LogManager", "RequestPipeline", "Replicas",
+                "Coordinators", "ShareDelivery", "ClusterMembership", "RequestDispatch",
+                "KafkaAPIs", "Broker", "Bytes", "Model", "Ports", "Wire", "WireMessages",
+                "InternalRecords", "Configuration", "Telemetry", "Raft", "Metadata", "Controller",
+                "LogStorage", "Security", "SASL", "ShareState", "Shares", "TestSupport",
             ]),
         tests(
             "SimulationTests",
             [
-                "Simulation", "Bytes", "Model", "Ports", "Client", "Broker", "Metadata",
-                "InternalRecords", "Records", "Shares", "Wire", "WireMessages", "TestSupport",
+                "Simulation", "Bytes", "Model", "Ports", "Client", "ServerCore", "Coordinators",
+                "ShareDelivery", "RequestDispatch", "Broker", "Metadata", "InternalRecords",
+                "Records", "Shares", "Wire", "WireMessages", "TestSupport",
             ]),
         tests("PatternsTests", ["Patterns"]),
         tests("CoordinationTests", ["Coordination", "Model"]),

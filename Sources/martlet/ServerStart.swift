@@ -5,6 +5,7 @@ internal import Model
 internal import Networking
 internal import Platform
 internal import Ports
+internal import ServerCore
 internal import Synchronization
 internal import Telemetry
 internal import Tools

@@ -3,7 +3,9 @@ import Model
 import Testing
 import Wire
 
-@testable import Broker
+@testable import KafkaAPIs
+@testable import RequestDispatch
+@testable import ServerCore
 
 @Suite("ACL checks and client addresses")
 struct AccessGateTests {

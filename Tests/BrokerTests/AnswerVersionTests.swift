@@ -5,8 +5,9 @@ import Testing
 import Wire
 import WireMessages
 
-@testable import Broker
+@testable import KafkaAPIs
 @testable import Raft
+@testable import Replicas
 
 @Suite("Version-dependent responses")
 struct AnswerVersionTests {
@@ -52,6 +53,6 @@ struct AnswerVersionTests {
     func `each special ListOffsets timestamp has a minimum request version`(
         timestamp: Int64, version: Int16?
     ) {
-        #expect(ListOffsetsHandler.Position.firstVersion(of: timestamp) == version)
+        #expect(OffsetLookup.Position.firstVersion(of: timestamp) == version)
     }
 }

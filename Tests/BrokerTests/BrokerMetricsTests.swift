@@ -10,7 +10,10 @@ import TestSupport
 import Testing
 import Wire
 
-@testable import Broker
+@testable import LogManager
+@testable import Replicas
+@testable import RequestDispatch
+@testable import ServerCore
 
 @Suite("Broker metrics")
 struct BrokerMetricsTests {
@@ -47,14 +50,14 @@ struct BrokerMetricsTests {
         partition.isr = [1]
         partition.leader = 1
         if isAdding { partition.addingReplicas = [2] }
-        _ = try shard.image.apply(.topic(topic))
-        _ = try shard.image.apply(.partition(partition))
+        _ = try shard.context.image.apply(.topic(topic))
+        _ = try shard.context.image.apply(.partition(partition))
         let log = try PartitionLog.open(
             TopicPartition("orders", 0), topicID: key.topicID, in: "/data0/orders-0",
             on: node.world.fileSystem, now: .none)
-        shard.adopt(
+        shard.replicaManager.placement.adopt(
             FoundLog(key: key, log: log, directory: directories[0], highWatermark: .zero))
-        shard.partitions[key]?.apply(
+        shard.replicaManager.partitions[key]?.apply(
             AssignedState(
                 leader: 1, leaderEpoch: 0, partitionEpoch: 1, replicas: [1, 2],
                 inSyncReplicas: [1]))
@@ -65,15 +68,15 @@ struct BrokerMetricsTests {
         isAdding: Bool
     ) throws {
         try lead(isAdding: isAdding)
-        PartitionGauges(registry: node.metrics).count(shard)
+        PartitionGauges(registry: node.metrics).count(shard.replicaManager, shard.fetcherManager, shard.fetchSessions)
         #expect(text().contains("underreplicatedpartitions \(isAdding ? 0 : 1)\n"))
     }
 
     @Test func `the metrics of a topic are removed when the topic is deleted`() {
-        shard.metrics.appended(topic: "orders", bytes: 100, records: 1)
-        shard.metrics.appended(topic: "events", bytes: 100, records: 1)
+        shard.context.metrics.appended(topic: "orders", bytes: 100, records: 1)
+        shard.context.metrics.appended(topic: "events", bytes: 100, records: 1)
         #expect(text().contains("topic=\"orders\""))
-        shard.metrics.topicDeleted("orders")
+        shard.context.metrics.topicDeleted("orders")
         #expect(!text().contains("topic=\"orders\""))
         #expect(text().contains("topic=\"events\""))
     }
@@ -81,10 +84,10 @@ struct BrokerMetricsTests {
     @Test func `the log size gauge exists only while the broker hosts the partition`() throws {
         try lead(isAdding: false)
         let gauges = PartitionGauges(registry: node.metrics)
-        gauges.count(shard)
+        gauges.count(shard.replicaManager, shard.fetcherManager, shard.fetchSessions)
         #expect(text().contains("kafka_log_log_size{topic=\"orders\",partition=\"0\"} 0\n"))
-        shard.partitions = [:]
-        for _ in 0..<10 { gauges.count(shard) }
+        shard.replicaManager.partitions = [:]
+        for _ in 0..<10 { gauges.count(shard.replicaManager, shard.fetcherManager, shard.fetchSessions) }
         #expect(!text().contains("kafka_log_log_size"))
     }
 

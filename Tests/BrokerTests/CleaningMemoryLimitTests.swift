@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Broker
+@testable import ServerCore
 
 @Suite("The log cleaner's memory limit")
 struct CleaningMemoryLimitTests {

@@ -6,7 +6,11 @@ import Testing
 import Wire
 import WireMessages
 
-@testable import Broker
+@testable import KafkaAPIs
+@testable import LogManager
+@testable import RequestDispatch
+@testable import RequestPipeline
+@testable import ServerCore
 
 @Suite("Connections when the request memory budget is exhausted")
 struct ClientConnectionTests {
@@ -47,7 +51,7 @@ struct ClientConnectionTests {
         node.requestBudget.take(node.requestBudget.limit)
         let shard = Shard(
             index: 0, loop: loop, node: node, storage: BrokerStorage(directories: []))
-        shard.authorizer = rules
+        shard.context.authorizer = rules
         let server = RequestServer(
             listener: ListenerContext(name: "PLAINTEXT", kind: .broker), shard: shard,
             table: .served)
@@ -109,11 +113,12 @@ struct BusyConnectionTests {
 
     private let loop = ManualLoop()
     private let node: Node
+    private let shard: Shard
     private let server: RequestServer
 
     init() throws {
         node = try Node(on: loop)
-        let shard = Shard(
+        shard = Shard(
             index: 0, loop: loop, node: node, storage: BrokerStorage(directories: []))
         server = RequestServer(
             listener: ListenerContext(name: "PLAINTEXT", kind: .broker), shard: shard,
@@ -186,7 +191,7 @@ struct BusyConnectionTests {
 
     @Test func `charges only large frames to the budget of a controller listener`() {
         let controller = RequestServer(
-            listener: ListenerContext(name: "CONTROLLER", kind: .controller), shard: server.shard,
+            listener: ListenerContext(name: "CONTROLLER", kind: .controller), shard: shard,
             table: .served)
         let line = Line(loop)
         let connection = ClientConnection(server: controller, connection: line)

@@ -3,7 +3,8 @@ import Metadata
 import Model
 import Testing
 
-@testable import Broker
+@testable import KafkaAPIs
+@testable import ServerCore
 
 @Suite("Client quotas")
 struct ClientQuotasTests {

@@ -6,7 +6,10 @@ import Synchronization
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import LogManager
+@testable import Replicas
+@testable import RequestDispatch
+@testable import ServerCore
 
 @Suite("Closing logs on clean shutdown")
 struct ClosingLogsTests {
@@ -38,10 +41,10 @@ struct ClosingLogsTests {
                 name, topicID: key.topicID, in: handle.path(of: name), on: disk, now: 0)
             var batch = try RecordBatchView(try VirtualReplica.batch(of: 1, from: 0))
             _ = try log.append(&batch, epoch: 0, now: 0)
-            shard.adopt(FoundLog(key: key, log: log, directory: handle, highWatermark: 0))
+            shard.replicaManager.placement.adopt(FoundLog(key: key, log: log, directory: handle, highWatermark: 0))
         }
         upkeep = Upkeep(
-            node: node, shards: [LoopBound(shard, on: loop)],
+            node: node, shards: [LoopBound(shard.replicaManager.maintenance, on: loop)],
             directories: [OpenDirectory(directory: directory, handle: handle)])
         upkeep.start()
     }

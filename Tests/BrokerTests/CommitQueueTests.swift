@@ -3,7 +3,8 @@ import Model
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import Coordinators
+@testable import Replicas
 
 @Suite("CommitQueue")
 struct CommitQueueTests {

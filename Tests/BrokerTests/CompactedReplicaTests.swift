@@ -8,7 +8,10 @@ import Telemetry
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import LogManager
+@testable import Replicas
+@testable import RequestDispatch
+@testable import ServerCore
 
 /// The leader of one compacted partition, with a virtual event loop and two in-memory log directories.
 private struct CompactedReplica {
@@ -40,11 +43,11 @@ private struct CompactedReplica {
         self.directories = directories
         shard = Shard(
             index: 0, loop: loop, node: node, storage: BrokerStorage(directories: directories))
-        shard.peers = [LoopBound(shard, on: loop)]
+        shard.connect(to: ShardGroup([shard]))
         let key = PartitionKey(TopicID(UUID(high: 3, low: 4)), 0)
         let log = try PartitionLog.open(
             TopicPartition("orders", 0), topicID: key.topicID, in: "/data/orders-0",
-            configuration: shard.settings(of: "orders").log, on: disk, now: loop.wallTime)
+            configuration: shard.replicaManager.topicSettings.settings(of: "orders").log, on: disk, now: loop.wallTime)
         for (key, value) in [("deleted", "old"), ("deleted", nil)] {
             try Self.append(key, value, to: log, at: loop)
             for number in 0..<20 {
@@ -56,10 +59,10 @@ private struct CompactedReplica {
             log.flushCompleted(ticket)
         }
         log.recoveryPointWritten(log.recoveryPoint)
-        shard.adopt(
+        shard.replicaManager.placement.adopt(
             FoundLog(
                 key: key, log: log, directory: directories[0], highWatermark: log.logEndOffset))
-        partition = try #require(shard.partitions[key])
+        partition = try #require(shard.replicaManager.partitions[key])
         partition.apply(
             AssignedState(
                 leader: 1, leaderEpoch: 0, partitionEpoch: 1, replicas: [1], inSyncReplicas: [1]))
@@ -99,7 +102,7 @@ private struct CompactedReplica {
     }
 
     func metrics() -> String {
-        Exposition.render(shard.node.metrics.snapshot(at: loop.now)).utf8 ?? ""
+        Exposition.render(shard.context.node.metrics.snapshot(at: loop.now)).utf8 ?? ""
     }
 }
 
@@ -111,7 +114,7 @@ struct CompactedReplicaTests {
             "replica.alter.log.dirs.io.max.bytes.per.second=100000"
         ])
         replica.partition.move(to: replica.directories[1])
-        replica.shard.startCleaning()
+        replica.shard.cleaningManager.startCleaning()
         replica.loop.run(.seconds(10))
         #expect(replica.partition.future != nil)
         #expect(replica.partition.log.cleanedUpTo == .zero)
@@ -128,12 +131,12 @@ struct CompactedReplicaTests {
         let (shard, log) = (replica.shard, replica.partition.log)
         log.recoveryPointWritten(.zero)
         let id = replica.directories[0].id
-        shard.recoveryRound = 1
-        let points = try #require(shard.offsets(.recoveryPoint)[id])
-        shard.startCleaning()
+        shard.replicaManager.maintenance.recoveryRound = 1
+        let points = try #require(shard.replicaManager.maintenance.offsets(.recoveryPoint)[id])
+        shard.cleaningManager.startCleaning()
         replica.loop.run(.seconds(10))
         #expect(log.cleanedUpTo == .zero)
-        shard.recoveryPointsWritten(points, in: id, of: 1)
+        shard.replicaManager.maintenance.recoveryPointsWritten(points, in: id, of: 1)
         replica.loop.run(.seconds(10)) { log.cleanedUpTo > .zero }
         #expect(log.cleanedUpTo > .zero)
     }
@@ -143,7 +146,7 @@ struct CompactedReplicaTests {
         let replica = try CompactedReplica([
             "log.cleanup.policy=compact,delete", "log.retention.bytes=1",
         ])
-        replica.shard.startCleaning()
+        replica.shard.cleaningManager.startCleaning()
         replica.loop.run(.seconds(10)) { replica.partition.log.cleanedUpTo > .zero }
         #expect(replica.partition.log.logStartOffset > .zero)
     }
@@ -153,7 +156,7 @@ struct CompactedReplicaTests {
             "replica.alter.log.dirs.io.max.bytes.per.second=100000",
             "log.cleaner.io.max.bytes.per.second=1000000",
         ])
-        replica.shard.startCleaning()
+        replica.shard.cleaningManager.startCleaning()
         replica.loop.run(.seconds(10)) { replica.partition.log.isCleaning }
         #expect(replica.partition.log.isCleaning)
         replica.partition.move(to: replica.directories[1])
@@ -172,14 +175,14 @@ struct CompactedReplicaTests {
         var damaged = whole
         damaged[300_000] ^= 4
         replica.disk.write(damaged, to: CompactedReplica.path)
-        replica.shard.startCleaning()
+        replica.shard.cleaningManager.startCleaning()
         replica.loop.run(.seconds(10))
         #expect(replica.partition.log.cleanedUpTo == .zero)
         #expect(replica.metrics().contains("\(name) 1\n"))
         // No other replica exists to repair the corrupt range from.
         #expect(replica.partition.holes.map(\.isLeft) == [true])
         replica.disk.write(whole, to: CompactedReplica.path)
-        replica.shard.damageEnded(in: replica.partition.key)
+        replica.shard.cleaningManager.damageEnded(in: replica.partition.key)
         replica.loop.run(.seconds(10))
         #expect(replica.partition.log.cleanedUpTo > .zero)
         #expect(replica.metrics().contains("\(name) 0\n"))

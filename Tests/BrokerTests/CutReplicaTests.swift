@@ -1,10 +1,11 @@
+@testable import LogManager
+@testable import Replicas
+@testable import RequestDispatch
 import LogStorage
 import Model
 import TestSupport
 import Testing
 import WireMessages
-
-@testable import Broker
 
 @Suite("Follower fetches after truncation")
 struct CutReplicaTests {
@@ -15,7 +16,7 @@ struct CutReplicaTests {
     {
         let replica = try VirtualReplica(3)
         replica.lead(by: 2, in: 1)
-        let fetcher = try #require(replica.shard.fetchers.values.first)
+        let fetcher = try #require(replica.shard.fetcherManager.fetchers.values.first)
         fetcher.sessionID = 7
         #expect(fetcher.nextRequest().topics.count == 1)
         try replica.partition.truncate(divergingEpoch: 0, leaderEnd: 2)
@@ -37,11 +38,11 @@ struct CutReplicaTests {
         try replica.append()
         replica.loop.run(.milliseconds(1))
         replica.lead(by: 2, in: 1)
-        let fetcher = try #require(replica.shard.fetchers.values.first)
+        let fetcher = try #require(replica.shard.fetcherManager.fetchers.values.first)
         fetcher.sessionID = 7
         let told = { fetcher.nextRequest().topics.flatMap(\.partitions).map(\.logStartOffset) }
         #expect(told() == [0])
-        replica.shard.begin(.retention)
+        replica.shard.replicaManager.maintenance.begin(.retention)
         replica.loop.run(.milliseconds(1))
         let start = replica.partition.log.logStartOffset
         #expect(start > 0 && told() == [start.rawValue])
@@ -56,7 +57,7 @@ struct CutReplicaTests {
         try replica.append()
         replica.lead(by: 2, in: 1)
         replica.loop.run(.milliseconds(1))
-        let fetcher = try #require(replica.shard.fetchers.values.first)
+        let fetcher = try #require(replica.shard.fetcherManager.fetchers.values.first)
         let asked = { fetcher.nextRequest().topics.flatMap(\.partitions).map(\.fetchOffset) }
         #expect(asked() == [4])
         try replica.partition.truncate(divergingEpoch: 0, leaderEnd: 3)

@@ -6,7 +6,10 @@ import Telemetry
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import LogManager
+@testable import Replicas
+@testable import RequestDispatch
+@testable import ServerCore
 
 @Suite("File descriptor exhaustion")
 struct DescriptorReliefTests {
@@ -64,7 +67,7 @@ struct DescriptorReliefTests {
         replica.disk.descriptorSupply = .spent
         #expect(try produce() == .kafkaStorageError)
         #expect([0, 1].map { fetch(from: $0).error } == [.kafkaStorageError, .none])
-        #expect(replica.shard.metrics.descriptorRefusals.value == 2)
+        #expect(replica.shard.context.metrics.descriptorRefusals.value == 2)
         replica.loop.run(.seconds(1))
         replica.disk.descriptorSupply = .noneForConnections
         #expect(try produce() == .none)
@@ -76,7 +79,7 @@ struct DescriptorReliefTests {
         try log.advanceLogStart(to: 1)
         let path = "/data/orders-0/00000000000000000000.log"
         replica.disk.descriptorSupply = .spent
-        replica.shard.begin(.retention)
+        replica.shard.replicaManager.maintenance.begin(.retention)
         replica.loop.run(.seconds(1))
         #expect(replica.disk.exists(path))
         replica.disk.descriptorSupply = .low

@@ -5,6 +5,9 @@ import TestSupport
 import Testing
 
 @testable import Broker
+@testable import KRaftServer
+@testable import LogManager
+@testable import ServerCore
 
 @Suite("Disk space reserve for the metadata log")
 struct DiskReserveTests {

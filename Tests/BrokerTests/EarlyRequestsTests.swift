@@ -3,7 +3,7 @@ import Ports
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import Coordinators
 
 @Suite("Requests that arrive while a coordinator is loading")
 struct EarlyRequestsTests {

@@ -11,7 +11,11 @@ import Testing
 import Wire
 import WireMessages
 
-@testable import Broker
+@testable import KafkaAPIs
+@testable import Replicas
+@testable import RequestDispatch
+@testable import RequestPipeline
+@testable import ServerCore
 
 /// Broker 1 leads `local-0` and follows broker 2 for `remote-0`. It has no lease.
 @Suite("Failover handling in a broker")
@@ -26,7 +30,7 @@ struct FailoverHandlingTests {
         private var received: [UInt8] = []
 
         init(of shard: Shard, software: String = "librdkafka") {
-            loop = shard.loop
+            loop = shard.context.loop
             let listener = ListenerContext(name: "PLAINTEXT", kind: .broker)
             connection = ClientConnection(
                 server: RequestServer(listener: listener, shard: shard, table: .served),
@@ -104,7 +108,7 @@ struct FailoverHandlingTests {
     private let remote = TopicID(UUID(high: 7, low: 8))
     private let loop: VirtualLoop
     private let shard: Shard
-    private var logEnd: Offset? { shard.partitions[PartitionKey(local, 0)]?.log.logEndOffset }
+    private var logEnd: Offset? { shard.replicaManager.partitions[PartitionKey(local, 0)]?.log.logEndOffset }
 
     init() throws {
         let replica = try VirtualReplica(0)
@@ -124,7 +128,7 @@ struct FailoverHandlingTests {
     }
 
     private func apply(_ records: [MetadataRecord]) throws {
-        var (next, delta) = (shard.image, MetadataDelta(from: shard.image))
+        var (next, delta) = (shard.context.image, MetadataDelta(from: shard.context.image))
         for record in records { delta.note(try next.apply(record)) }
         shard.apply(next, delta)
     }
@@ -132,7 +136,7 @@ struct FailoverHandlingTests {
     private func loseFollower(byDisconnect: Bool = false) {
         var status = LeaderIsolation.Status()
         if byDisconnect { status.disconnected = [2] } else { status.unreachable = [2] }
-        shard.isolationChanged(to: status)
+        shard.replicaManager.isolationChanged(to: status)
         loop.run(.milliseconds(10))
     }
 
@@ -151,7 +155,7 @@ struct FailoverHandlingTests {
     }
 
     @Test func `a Metadata response is held until a disconnected leader is replaced`() throws {
-        shard.node.disconnectedLeaders.disconnected(2, now: loop.now)
+        shard.context.node.disconnectedLeaders.disconnected(2, now: loop.now)
         let (affected, other) = (TestClient(of: shard), TestClient(of: shard))
         try affected.requestMetadata(of: "remote")
         try other.requestMetadata(of: "local")
@@ -167,7 +171,7 @@ struct FailoverHandlingTests {
     }
 
     @Test func `a held Metadata response names the old leader if no election follows`() throws {
-        shard.node.disconnectedLeaders.disconnected(2, now: loop.now)
+        shard.context.node.disconnectedLeaders.disconnected(2, now: loop.now)
         let client = TestClient(of: shard)
         try client.requestMetadata(of: "remote")
         loop.run(DisconnectedLeaders.electionTimeout + .milliseconds(20))
@@ -238,7 +242,7 @@ struct FailoverHandlingTests {
     {
         let client = TestClient(of: shard)
         try client.produce()
-        shard.clientRefresher.refreshClients(of: [local], movedFrom: 3, at: loop.now)
+        shard.connectionManager.clientRefresher.refreshClients(of: [local], movedFrom: 3, at: loop.now)
         try client.produce()
         #expect(!client.isClosed)
         try replicate()
@@ -256,7 +260,7 @@ struct FailoverHandlingTests {
         try clients[1].requestMetadata(of: "remote")
         try clients[2].produce(acks: 0)
         try clients[3].fetch()
-        shard.clientRefresher.refreshClients(of: [local], movedFrom: 3, at: loop.now)
+        shard.connectionManager.clientRefresher.refreshClients(of: [local], movedFrom: 3, at: loop.now)
         try clients[3].requestMetadata(of: "local")
         loop.run(ClientRefresher.idleTimeout * 2)
         #expect(clients.map(\.isClosed) == [true, false, false, false])
@@ -270,7 +274,7 @@ struct FailoverHandlingTests {
         ]
         let clients = names.map { TestClient(of: shard, software: $0) }
         for client in clients { try client.fetch() }
-        shard.clientRefresher.refreshClients(of: [local], movedFrom: 3, at: loop.now)
+        shard.connectionManager.clientRefresher.refreshClients(of: [local], movedFrom: 3, at: loop.now)
         loop.run(ClientRefresher.idleTimeout * 2)
         #expect(clients.map(\.isClosed) == [true, true, false, false, false])
     }
@@ -280,7 +284,7 @@ struct FailoverHandlingTests {
         try replica.shard.hear(of: "local", local, isr: [1, 2])
         let client = TestClient(of: replica.shard)
         try client.fetch()
-        replica.shard.clientRefresher.refreshClients(
+        replica.shard.connectionManager.clientRefresher.refreshClients(
             of: [local], movedFrom: 3, at: replica.loop.now)
         replica.loop.run(ClientRefresher.idleTimeout * 2)
         #expect(!client.isClosed)

@@ -5,7 +5,7 @@ import Records
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import Replicas
 
 @Suite("Per-partition fetch results")
 struct FetchAnswerTests {

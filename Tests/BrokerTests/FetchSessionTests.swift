@@ -4,7 +4,7 @@ import Ports
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import Replicas
 
 @Suite("Fetch sessions")
 struct FetchSessionTests {

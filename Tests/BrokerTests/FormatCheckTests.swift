@@ -3,7 +3,7 @@ import Metadata
 import Model
 import Testing
 
-@testable import Broker
+@testable import KRaftServer
 
 @Suite("Detection of metadata from a newer version")
 struct FormatCheckTests {

@@ -6,7 +6,9 @@ import Synchronization
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import LogManager
+@testable import Replicas
+@testable import RequestDispatch
 
 @Suite("Group commit")
 struct GroupCommitTests {
@@ -47,9 +49,9 @@ struct GroupCommitTests {
                 in: "/data/orders-\(number)", on: replica.disk, now: 0)
             try VirtualReplica.append(0, to: log)
             try log.flush()
-            replica.shard.adopt(
+            replica.shard.replicaManager.placement.adopt(
                 FoundLog(key: key, log: log, directory: directory, highWatermark: 1))
-            return try #require(replica.shard.partitions[key])
+            return try #require(replica.shard.replicaManager.partitions[key])
         }
     }
 

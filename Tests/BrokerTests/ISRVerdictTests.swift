@@ -2,7 +2,7 @@ import Model
 import Testing
 import WireMessages
 
-@testable import Broker
+@testable import ServerCore
 
 @Suite("Handling of AlterPartition errors")
 struct ISRVerdictTests {

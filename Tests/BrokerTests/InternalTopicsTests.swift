@@ -3,7 +3,8 @@ import Model
 import Testing
 import WireMessages
 
-@testable import Broker
+@testable import ClusterMembership
+@testable import ServerCore
 
 @Suite("Configuration of auto-created topics")
 struct InternalTopicsTests {

@@ -6,7 +6,8 @@ import Records
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import Replicas
+@testable import RequestDispatch
 
 @Suite("Batches with a large uncompressed size")
 struct LargeBatchTests {
@@ -36,7 +37,7 @@ struct LargeBatchTests {
             answers.offsets[name] = outcomes[0].baseOffset
             answers.errors[name] = outcomes[0].error
         }
-        replica.shard.produce(
+        replica.shard.appender.produce(
             ProduceBatch(
                 parts: [ProducePart(index: 0, key: replica.partition.key, records: records)],
                 acknowledgement: .none, version: 9, deadline: replica.loop.now + .seconds(30),

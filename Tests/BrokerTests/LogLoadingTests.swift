@@ -7,7 +7,10 @@ import Synchronization
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import LogManager
+@testable import Replicas
+@testable import RequestDispatch
+@testable import ServerCore
 
 @Suite("Log loading at startup")
 struct LogLoadingTests {
@@ -45,7 +48,7 @@ struct LogLoadingTests {
     private func start() throws -> LogLoading.Outcome {
         let told = Told()
         LogLoading(
-            node: node, shards: [LoopBound(shard, on: loop)], directories: directories, now: 0
+            node: node, shards: [LoopBound(shard.replicaManager.placement, on: loop)], directories: directories, now: 0
         ) { outcome in
             told.outcome.withLock { $0 = outcome }
         }.start()
@@ -79,7 +82,7 @@ struct LogLoadingTests {
                 try builder.finish().array, to: "/other/orders-0/000000000000000000\(name).log")
         }
         _ = try start()
-        #expect(shard.partitions[PartitionKey(id, 0)]?.log.logEndOffset == 11)
+        #expect(shard.replicaManager.partitions[PartitionKey(id, 0)]?.log.logEndOffset == 11)
     }
 
     /// Regression test for simulation seed 771. No directory has a checkpoint entry for the log.
@@ -98,7 +101,7 @@ struct LogLoadingTests {
         }
         if isMarked { disk.write([], to: "\(path)/.martlet_copied.21") }
         _ = try start()
-        #expect(shard.partitions[PartitionKey(id, 0)]?.log.logEndOffset == (isMarked ? 21 : 11))
+        #expect(shard.replicaManager.partitions[PartitionKey(id, 0)]?.log.logEndOffset == (isMarked ? 21 : 11))
     }
 
     /// Regression test for simulation seed 5655. After a power failure, only the second of the future replica's two
@@ -114,9 +117,9 @@ struct LogLoadingTests {
             disk.write(first, to: "\(path)/00000000000000000000.log")
             disk.write(batches[1], to: "\(path)/00000000000000000001.log")
         }
-        shard.peers = [LoopBound(shard, on: loop)]
+        shard.connect(to: ShardGroup([shard]))
         _ = try start()
-        let moved = try #require(shard.partitions[PartitionKey(id, 0)])
+        let moved = try #require(shard.replicaManager.partitions[PartitionKey(id, 0)])
         #expect(moved.directory === directories[1].handle)
         #expect(moved.log.size == Int64(batches.joined().count))
     }
@@ -137,7 +140,7 @@ struct LogLoadingTests {
     @Test func `a never-synced duplicate log without a topic ID is renamed as stray`() throws {
         let key = try makeTwins()
         #expect(try start().fault == nil)
-        #expect(shard.partitions[key]?.directory === directories[0].handle)
+        #expect(shard.replicaManager.partitions[key]?.directory === directories[0].handle)
         let names = try disk.list("/other").filter(\.isDirectory).map(\.name)
         #expect(names.count == 1)
         #expect(names.allSatisfy { $0.hasPrefix("events-0.") && $0.hasSuffix("-stray") })
@@ -158,7 +161,7 @@ struct LogLoadingTests {
             try directories[0].directory.write(.recoveryPoint, [TopicPartition("events", 0): 1])
         }
         #expect(try start().fault == nil)
-        #expect(shard.partitions.isEmpty)
+        #expect(shard.replicaManager.partitions.isEmpty)
         let names = try disk.list("/data").filter(\.isDirectory).map(\.name)
         #expect(names.contains("events-0") == wasSynced)
         #expect(names.contains { $0.hasSuffix("-stray") } == !wasSynced)
@@ -180,9 +183,9 @@ struct LogLoadingTests {
             Array("version: 0\ntopic_id: \(key.topicID)".utf8),
             to: "/other/events-0/partition.metadata")
         #expect(try start().fault == nil)
-        #expect(shard.offsets(.logStart).count == 2, "both keep their rows meanwhile")
+        #expect(shard.replicaManager.maintenance.offsets(.logStart).count == 2, "both keep their rows meanwhile")
         try shard.hear(of: "events", key.topicID, isr: isr, in: directory)
-        return shard.partitions[key]
+        return shard.replicaManager.partitions[key]
     }
 
     @Test(arguments: 0...1)
@@ -217,8 +220,8 @@ struct LogLoadingTests {
             to: "/data/orders-0/00000000000000000000.log")
         #expect(try start().previousRun.epoch == 5)
         let key = PartitionKey(id, 0)
-        #expect(shard.unplaceable == [key])
-        #expect(shard.unreadable[key]?.name == TopicPartition("orders", 0))
-        #expect(shard.unreadable[key]?.directory === directories[0].handle)
+        #expect(shard.replicaManager.placement.unplaceable == [key])
+        #expect(shard.replicaManager.placement.unreadable[key]?.name == TopicPartition("orders", 0))
+        #expect(shard.replicaManager.placement.unreadable[key]?.directory === directories[0].handle)
     }
 }

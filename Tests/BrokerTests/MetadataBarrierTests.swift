@@ -2,7 +2,7 @@ import Model
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import ClusterMembership
 
 @Suite("MetadataBarrier")
 final class MetadataBarrierTests {

@@ -1,11 +1,12 @@
+@testable import LogManager
+@testable import Replicas
+@testable import RequestDispatch
 import LogStorage
 import Model
 import Ports
 import Records
 import TestSupport
 import Testing
-
-@testable import Broker
 
 /// The source log has six records in leader epoch 0.
 @Suite("Resuming a future replica after a restart")
@@ -54,7 +55,7 @@ struct MovedCompactedLogTests {
         replica.loop.run(.milliseconds(100))
         let mark = "/other/orders-0/.martlet_copied.6"
         #expect(partition.directory === target && replica.disk.exists(mark))
-        replica.shard.recoveryPointsWritten([partition.name: 6], in: target.id, of: 0)
+        replica.shard.replicaManager.maintenance.recoveryPointsWritten([partition.name: 6], in: target.id, of: 0)
         #expect(!replica.disk.exists(mark))
     }
 }

@@ -4,7 +4,7 @@ import Model
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import Replicas
 
 @Suite("Cache of recently appended batches")
 struct NewestBatchesTests {

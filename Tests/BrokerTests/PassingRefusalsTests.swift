@@ -2,7 +2,7 @@ import Model
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import Replicas
 
 @Suite("Sequence errors after a retriable produce error")
 struct PassingRefusalsTests {

@@ -6,7 +6,7 @@ import Testing
 import Wire
 import WireMessages
 
-@testable import Broker
+@testable import ServerCore
 
 @Suite("PeerConnection")
 struct PeerConnectionTests {

@@ -9,7 +9,7 @@ import Testing
 import Wire
 import WireMessages
 
-@testable import Broker
+@testable import ServerCore
 
 @Suite("SASL authentication between nodes")
 struct PeerLoginTests {

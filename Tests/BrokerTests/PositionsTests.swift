@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Broker
+@testable import ServerCore
 
 @Suite("Positions")
 struct PositionsTests {

@@ -2,7 +2,7 @@ import Model
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import LogManager
 
 @Suite("Previous broker epoch at startup")
 struct PreviousRunTests {

@@ -1,7 +1,7 @@
 import Configuration
 import Testing
 
-@testable import Broker
+@testable import ServerCore
 
 @Suite("SSL principal mapping rules")
 struct PrincipalMappingTests {

@@ -5,7 +5,7 @@ import Records
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import Replicas
 
 @Suite("Cost estimate of a partition in a Produce request")
 struct ProducePartTests {

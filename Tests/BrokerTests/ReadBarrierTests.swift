@@ -5,7 +5,8 @@ import Replication
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import Replicas
+@testable import RequestDispatch
 
 @Suite("Reads after a write with acks=1")
 struct ReadBarrierTests {
@@ -29,7 +30,7 @@ struct ReadBarrierTests {
         let result = Result()
         let part = ProducePart(
             index: 0, key: key, records: try VirtualReplica.batch(of: 1, from: 0))
-        shard.produce(
+        shard.appender.produce(
             [part], acknowledgement, version: 9, deadline: replica.loop.now + .seconds(30),
             for: ProduceOperation(partCount: 1) { result.isAcknowledged = $0[0].error == .none })
         return result
@@ -37,8 +38,8 @@ struct ReadBarrierTests {
 
     private func read() -> Result {
         let result = Result()
-        shard.afterAcknowledgedWrites(to: [key, key]) { [shard, key] in
-            result.highWatermark = shard.partitions[key]?.highWatermark
+        shard.replicaManager.afterAcknowledgedWrites(to: [key, key]) { [shard, key] in
+            result.highWatermark = shard.replicaManager.partitions[key]?.highWatermark
         }
         return result
     }
@@ -73,14 +74,14 @@ struct ReadBarrierTests {
         let result = read()
         replica.loop.run(ReadBarrier.waitMax)
         #expect(result.highWatermark == 0)
-        #expect(shard.partitions[key]?.readBarriers.isEmpty == true)
+        #expect(shard.replicaManager.partitions[key]?.readBarriers.isEmpty == true)
     }
 
     @Test func `a read stops waiting when the leadership ends`() throws {
         try shard.hear(of: "t", key.topicID, isr: [1])
         try produce()
         let result = read()
-        shard.partitions[key]?.goOffline()
+        shard.replicaManager.partitions[key]?.goOffline()
         replica.loop.run(.zero)
         #expect(result.highWatermark == 0)
     }

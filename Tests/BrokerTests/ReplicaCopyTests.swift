@@ -5,7 +5,9 @@ import Replication
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import LogManager
+@testable import Replicas
+@testable import RequestDispatch
 
 @Suite("Future replicas")
 struct ReplicaCopyTests {
@@ -137,7 +139,7 @@ struct LeftHoleTests {
     private func replica() throws -> VirtualReplica {
         let replica = try VirtualReplica(3, ["log.cleanup.policy=compact"])
         replica.lead(by: 2, in: 1)
-        replica.shard.startCleaning()
+        replica.shard.cleaningManager.startCleaning()
         replica.partition.holeFound(Hole(from: 1, to: 2))
         return replica
     }

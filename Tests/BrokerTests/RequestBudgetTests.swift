@@ -1,7 +1,7 @@
 import Synchronization
 import Testing
 
-@testable import Broker
+@testable import ServerCore
 
 @Suite("Request memory budget")
 struct RequestBudgetTests {

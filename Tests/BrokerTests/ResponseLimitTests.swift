@@ -6,7 +6,11 @@ import Testing
 import Wire
 import WireMessages
 
-@testable import Broker
+@testable import KafkaAPIs
+@testable import LogManager
+@testable import RequestDispatch
+@testable import RequestPipeline
+@testable import ServerCore
 
 @Suite("Response memory")
 struct ResponseLimitTests {

@@ -9,7 +9,12 @@ import Testing
 import Wire
 import WireMessages
 
-@testable import Broker
+@testable import KafkaAPIs
+@testable import LogManager
+@testable import Replicas
+@testable import RequestDispatch
+@testable import RequestPipeline
+@testable import ServerCore
 
 @Suite("Idle partitions in a fetch session")
 struct RestingPartitionTests {
@@ -25,7 +30,7 @@ struct RestingPartitionTests {
         private var heard: [UInt8] = []
 
         init(of shard: Shard, replica: Int32) {
-            loop = shard.loop
+            loop = shard.context.loop
             (request.replicaID, request.sessionEpoch) = (replica, 0)
             (request.minBytes, request.maxWaitMs) = (1, 500)
             let listener = ListenerContext(name: "PLAINTEXT", kind: .broker)
@@ -76,7 +81,7 @@ struct RestingPartitionTests {
     private let topic = TopicID(UUID(high: 5, low: 6))
     private let loop: VirtualLoop
     private let shard: Shard
-    private var readCount: Int64 { shard.metrics.fetchPartitionsRead.value }
+    private var readCount: Int64 { shard.context.metrics.fetchPartitionsRead.value }
 
     init() throws {
         let replica = try VirtualReplica(0)
@@ -95,7 +100,7 @@ struct RestingPartitionTests {
     }
 
     private func partition(_ number: Int32) throws -> Partition {
-        try #require(shard.partitions[PartitionKey(topic, number)])
+        try #require(shard.replicaManager.partitions[PartitionKey(topic, number)])
     }
 
     /// Appends one record to each given partition in one event loop iteration, without advancing the clock.
@@ -209,7 +214,7 @@ struct RestingPartitionTests {
     @Test func `a delayed fetch still returns new records after its session is evicted`() throws {
         let reader = try open()
         try reader.fetch()
-        shard.sessions.remove(reader.request.sessionID)
+        shard.fetchSessions.sessions.remove(reader.request.sessionID)
         try write(to: 7)
         #expect(try reader.served() == [7])
     }
@@ -263,7 +268,7 @@ struct RestingPartitionTests {
         }
         #expect(readCount - before == 12 * 50)
         try write(to: 7)
-        shard.shrinkLaggingISRs(maxLag: .seconds(6))
+        shard.replicaManager.maintenance.shrinkLaggingISRs(maxLag: .seconds(6))
         #expect(try partition(7).leader?.pendingChange == nil)
     }
 }

@@ -5,7 +5,10 @@ import Records
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import LogManager
+@testable import Replicas
+@testable import RequestDispatch
+@testable import ServerCore
 
 @Suite("Segment deletion")
 struct ShardUpkeepTests {
@@ -32,9 +35,9 @@ struct ShardUpkeepTests {
             try log.roll(now: 0)
             _ = try log.append(&batch, epoch: 0, now: 0)
         }
-        shard.adopt(FoundLog(key: key, log: log, directory: directory, highWatermark: 2))
+        shard.replicaManager.placement.adopt(FoundLog(key: key, log: log, directory: directory, highWatermark: 2))
         try log.advanceLogStart(to: 1)
-        shard.removeSegmentsBelowStart(of: try #require(shard.partitions[key]))
+        shard.replicaManager.maintenance.removeSegmentsBelowStart(of: try #require(shard.replicaManager.partitions[key]))
         disk.stepsUntilDeath = 0
         loop.run(.seconds(1))
         #expect(directory.isOffline)
@@ -52,20 +55,20 @@ struct RecoveryPointTests {
         let (shard, log) = (replica.shard, replica.partition.log)
         let id = replica.directories[0].id
         func gather(_ round: Int) throws -> [TopicPartition: Offset] {
-            shard.recoveryRound = round
-            return try #require(shard.offsets(.recoveryPoint)[id])
+            shard.replicaManager.maintenance.recoveryRound = round
+            return try #require(shard.replicaManager.maintenance.offsets(.recoveryPoint)[id])
         }
         let first = try gather(1)
         for _ in 0..<3 { try replica.append() }
         try log.flush()
         let second = try gather(2)
         #expect([first, second].map { $0[replica.partition.name] } == [1, 4])
-        shard.recoveryPointsWritten(first, in: id, of: 1)
+        shard.replicaManager.maintenance.recoveryPointsWritten(first, in: id, of: 1)
         try log.truncate(to: 2, now: 0)
         #expect(log.isRecoveryPointLowered)
-        shard.recoveryPointsWritten(second, in: id, of: 2)
+        shard.replicaManager.maintenance.recoveryPointsWritten(second, in: id, of: 2)
         #expect(log.isRecoveryPointLowered)
-        shard.recoveryPointsWritten(try gather(3), in: id, of: 3)
+        shard.replicaManager.maintenance.recoveryPointsWritten(try gather(3), in: id, of: 3)
         #expect(!log.isRecoveryPointLowered)
     }
 }

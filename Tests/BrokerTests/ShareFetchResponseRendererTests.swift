@@ -7,7 +7,8 @@ import Testing
 import Wire
 import WireMessages
 
-@testable import Broker
+@testable import Replicas
+@testable import ShareDelivery
 
 @Suite("ShareFetchResponseRenderer")
 struct ShareFetchResponseRendererTests {

@@ -6,7 +6,10 @@ import TestSupport
 import Testing
 import WireMessages
 
-@testable import Broker
+@testable import Coordinators
+@testable import LogManager
+@testable import RequestDispatch
+@testable import ServerCore
 
 @Suite("SharePersister")
 struct SharePersisterTests {
@@ -35,7 +38,7 @@ struct SharePersisterTests {
         let loop = VirtualLoop()
         let shard = try begin(loop)
         var responses: [DeleteShareGroupStateResponse] = []
-        shard.sharePersister.send(request([3, 1])) { responses.append($0) }
+        shard.coordinatorManager.sharePersister.send(request([3, 1])) { responses.append($0) }
         loop.run(.seconds(29))
         #expect(responses.isEmpty)
         loop.run(.minutes(1))
@@ -45,7 +48,7 @@ struct SharePersisterTests {
         #expect(
             results.flatMap(\.partitions).map(\.errorCode)
                 == [.coordinatorNotAvailable, .coordinatorNotAvailable])
-        #expect(shard.sharePersister.waitingCount == 0)
+        #expect(shard.coordinatorManager.sharePersister.waitingCount == 0)
     }
 
     @Test func `the share coordinator's batch limit covers a share partition's in-flight state`() {
@@ -58,16 +61,16 @@ struct SharePersisterTests {
         let loop = VirtualLoop()
         let shard = try begin(loop)
         var answers = 0
-        shard.sharePersister.send(request([])) {
+        shard.coordinatorManager.sharePersister.send(request([])) {
             #expect($0.results.isEmpty)
             answers += 1
         }
         #expect(answers == 1)
         for _ in 0..<SharePersister.waitingMax {
-            shard.sharePersister.send(request([0])) { _ in answers += 1 }
+            shard.coordinatorManager.sharePersister.send(request([0])) { _ in answers += 1 }
         }
         #expect(answers == 1)
-        shard.sharePersister.send(request([0])) {
+        shard.coordinatorManager.sharePersister.send(request([0])) {
             #expect($0.results[0].partitions[0].errorCode == .coordinatorNotAvailable)
             answers += 1
         }

@@ -4,7 +4,10 @@ import Shares
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import LogManager
+@testable import RequestDispatch
+@testable import ServerCore
+@testable import ShareDelivery
 
 @Suite("Delayed share fetches of a partition")
 struct ShareQueueTests {
@@ -18,7 +21,7 @@ struct ShareQueueTests {
             member: member,
             wish: ShareWish(member: "m", recordsMax: 1, isStrict: false, batchSize: 1),
             minBytes: 1, maxBytes: 1, deadline: loop.now)
-        let operation = ShareFetchOperation(home: shard, terms: terms, []) { _ in }
+        let operation = ShareFetchOperation(home: shard.shares, terms: terms, []) { _ in }
         return ShareWatch(operation: LoopBound(operation, on: loop), round: 1)
     }
 

@@ -1,7 +1,7 @@
 import Model
 import Testing
 
-@testable import Broker
+@testable import LogManager
 
 @Suite("Disk stall detection")
 struct StallWatchTests {

@@ -4,7 +4,7 @@ import Ports
 import Telemetry
 import TestSupport
 
-@testable import Broker
+@testable import ServerCore
 
 extension Node {
     /// Creates a broker with an empty in-memory disk that uses `loop` for both data and metadata.

@@ -2,7 +2,8 @@ import InternalRecords
 import Metadata
 import Model
 
-@testable import Broker
+@testable import RequestDispatch
+@testable import ServerCore
 
 extension Shard {
     /// Applies the metadata of a new topic whose partitions have replicas on brokers 1 and 2. The first broker in `isr`
@@ -13,7 +14,7 @@ extension Shard {
         of name: Identifier, _ id: TopicID, partitionCount: Int32 = 1, isr: [Int32],
         in directory: DirectoryID = .unassigned
     ) throws {
-        var (next, delta) = (image, MetadataDelta(from: image))
+        var (next, delta) = (context.image, MetadataDelta(from: context.image))
         var topic = TopicRecord()
         (topic.name, topic.topicID) = (name, id.uuid)
         delta.note(try next.apply(.topic(topic)))

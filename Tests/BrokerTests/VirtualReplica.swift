@@ -7,7 +7,10 @@ import Replication
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import LogManager
+@testable import Replicas
+@testable import RequestDispatch
+@testable import ServerCore
 
 /// A test fixture for one replica, initially the leader, with a virtual event loop and an in-memory disk. Each of its
 /// two log directories has its own flusher.
@@ -36,18 +39,18 @@ struct VirtualReplica {
         (self.flushers, self.directories) = (flushers, directories)
         shard = Shard(
             index: 0, loop: loop, node: node, storage: BrokerStorage(directories: directories))
-        shard.peers = [LoopBound(shard, on: loop)]
+        shard.connect(to: ShardGroup([shard]))
         let key = PartitionKey(TopicID(UUID(high: 3, low: 4)), 0)
         let log = try PartitionLog.open(
             TopicPartition("orders", 0), topicID: key.topicID, in: "/data/orders-0",
-            configuration: shard.settings(of: "orders").log, on: disk, now: loop.wallTime)
+            configuration: shard.replicaManager.topicSettings.settings(of: "orders").log, on: disk, now: loop.wallTime)
         for number in 0..<count { try Self.append(number, to: log) }
         try log.flush()
         log.recoveryPointWritten(log.recoveryPoint)
-        shard.adopt(
+        shard.replicaManager.placement.adopt(
             FoundLog(
                 key: key, log: log, directory: directories[0], highWatermark: log.logEndOffset))
-        partition = try #require(shard.partitions[key])
+        partition = try #require(shard.replicaManager.partitions[key])
         lead(by: 1, in: 0)
     }
 

@@ -2,7 +2,7 @@ import Model
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import ServerCore
 
 @Suite("Rate limiting of background work")
 struct WorkRateTests {

@@ -35,15 +35,36 @@ enum FloorPlan {
         "Platform": hands.union(["CPlatform"]),
         "Networking": hands.union(["Platform", "CPlatform", "CTLS"]),
         // Layer 4: applications
-        "Broker": ports.union(languages).union(minds).union(["LogStorage"]),
+        "ServerCore": server,
+        "KRaftServer": server.union(["ServerCore"]),
+        "LogManager": server.union(["ServerCore"]),
+        "RequestPipeline": server.union(["ServerCore"]),
+        "Replicas": server.union(["ServerCore", "LogManager"]),
+        "Coordinators": server.union(["ServerCore", "LogManager", "Replicas"]),
+        "ShareDelivery": server.union(["ServerCore", "Replicas", "Coordinators"]),
+        "ClusterMembership": server.union([
+            "ServerCore", "KRaftServer", "LogManager", "RequestPipeline",
+        ]),
+        "RequestDispatch": server.union([
+            "ServerCore", "LogManager", "RequestPipeline", "Replicas", "Coordinators",
+            "ShareDelivery", "ClusterMembership",
+        ]),
+        "KafkaAPIs": server.union([
+            "ServerCore", "KRaftServer", "LogManager", "RequestPipeline", "Replicas",
+            "Coordinators", "ShareDelivery", "ClusterMembership", "RequestDispatch",
+        ]),
+        "Broker": server.union([
+            "ServerCore", "KRaftServer", "LogManager", "RequestPipeline", "Replicas",
+            "ClusterMembership", "RequestDispatch", "KafkaAPIs",
+        ]),
         "Client": ports.union(languages),
-        "Simulation": ports.union(languages).union(minds).union(["LogStorage", "Broker", "Client"]),
+        "Simulation": server.union(["ServerCore", "Broker", "Client"]),
         "Tools": ports.union(languages).union([
             "LogStorage", "ProducerState", "Metadata", "Client", "Platform", "Networking",
         ]),
         // Layer 5: executables
         "martlet": ports.union([
-            "Configuration", "Telemetry", "Broker", "Tools", "Platform", "Networking",
+            "Configuration", "Telemetry", "ServerCore", "Broker", "Tools", "Platform", "Networking",
         ]),
         "simulate": ports.union(["Platform", "Simulation"]),
         "wire-generator": ["WireSchema"],
@@ -64,11 +85,19 @@ enum FloorPlan {
         "Transactions", "Shares", "ShareState", "Security",
     ]
 
+    /// The lower layers that every server module may import.
+    private static let server = ports.union(languages).union(minds).union(["LogStorage"])
+    /// The modules that make up the server.
+    static let serverModules: Set<String> = [
+        "ServerCore", "KRaftServer", "LogManager", "RequestPipeline", "Replicas", "Coordinators",
+        "ShareDelivery", "ClusterMembership", "RequestDispatch", "KafkaAPIs", "Broker",
+    ]
+
     /// The toolchain modules and the modules that may import them. The generator and its plugin run only at build time.
     static let system: [String: Set<String>] = [
         "Synchronization": [
-            "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "Broker", "Client",
-            "Simulation", "Tools", "martlet",
+            "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore", "LogManager",
+            "RequestPipeline", "Replicas", "Broker", "Client", "Simulation", "Tools", "martlet",
         ],
         "Glibc": ["Bytes", "Platform", "Networking", "wire-generator"],
         "FoundationEssentials": ["wire-generator"],

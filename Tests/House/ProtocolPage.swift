@@ -1,8 +1,10 @@
 import Model
 import Wire
 
-@testable import Broker
+@testable import KafkaAPIs
 @testable import Model
+@testable import RequestDispatch
+@testable import ServerCore
 
 /// Renders `docs/protocol.md` from the tables of APIs and errors.
 enum ProtocolPage {
@@ -11,7 +13,7 @@ enum ProtocolPage {
     static var text: String {
         var lines = [
             "# Protocol", "",
-            "Generated from `Sources/Broker/Handlers/APITable+Served.swift` and `Sources/Model/ErrorCode.swift`; a",
+            "Generated from `Sources/KafkaAPIs/APITable+Served.swift` and `Sources/Model/ErrorCode.swift`; a",
             "test compares. Messages are defined in `Sources/WireMessages/Definitions`, in the",
             "[grammar](../Sources/WireSchema/Grammar.md) of this project.", "", "## APIs", "",
             "ApiVersions shows these versions. Where lower ones are served as well, for clients that ask unseen, that "

@@ -42,10 +42,10 @@ struct WordTests {
     }
 
     @Test func `server modules do not use Swift concurrency or Dispatch`() {
-        let servers = FloorPlan.minds.union([
+        let servers = FloorPlan.minds.union(FloorPlan.serverModules).union([
             "Bytes", "Model", "Ports", "Wire", "Records", "Compression", "Configuration",
             "Telemetry",
-            "LogStorage", "Platform", "Networking", "Broker",
+            "LogStorage", "Platform", "Networking",
         ])
         expectNone(
             of: ["Task {", "Task.detached", "Task.sleep", " async ", "await ", "DispatchQueue"],

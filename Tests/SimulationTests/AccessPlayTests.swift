@@ -8,6 +8,7 @@ import Wire
 import WireMessages
 
 @testable import Broker
+@testable import ServerCore
 
 /// Tests ACL enforcement in a simulated cluster, including controllers that restart while a client keeps sending them
 /// unauthorized requests.

@@ -7,6 +7,10 @@ import Testing
 import WireMessages
 
 @testable import Broker
+@testable import Coordinators
+@testable import RequestDispatch
+@testable import ServerCore
+@testable import ShareDelivery
 @testable import Simulation
 
 @Suite("Share state persister")
@@ -26,7 +30,7 @@ struct SharePersisterPlayTests {
     ) -> Asked<Request.Response> {
         let asked = Asked<Request.Response>()
         node.run { server in
-            server.shards[0].take().sharePersister.send(request) { asked.responses.append($0) }
+            server.shards[0].take().coordinatorManager.sharePersister.send(request) { asked.responses.append($0) }
         }
         return asked
     }
@@ -146,12 +150,12 @@ struct SharePersisterPlayTests {
         node.run { server in
             let first = server.shards[0].take()
             #expect(throws: Never.self) {
-                try first.node.shareSessions.use { sessions throws(ShareSessionRefusal) in
+                try first.context.node.shareSessions.use { sessions throws(ShareSessionRefusal) in
                     guard !sessions.has(member) else { return }
                     _ = try sessions.begin(member, with: [key], on: 1)
                 }
             }
-            first.peers[first.node.shardIndex(of: key)].run { shard in
+            first.peers[first.context.node.shardIndex(of: key)].run { shard in
                 let wish = ShareWish(
                     member: "m", recordsMax: recordsMax, isStrict: true, batchSize: 1)
                 let ask = ShareAsk(

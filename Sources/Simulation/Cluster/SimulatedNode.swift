@@ -5,6 +5,7 @@ internal import LogStorage
 public import Metadata
 public import Model
 internal import Ports
+internal import ServerCore
 internal import Telemetry
 
 /// A host with a disk, on which one node of the cluster can be started, crashed and restarted.

@@ -7,7 +7,8 @@ import Testing
 import WireMessages
 import TestSupport
 
-@testable import Broker
+@testable import KRaftServer
+@testable import KafkaAPIs
 
 @Suite("Controller request handlers")
 struct ControlHandlerTests {

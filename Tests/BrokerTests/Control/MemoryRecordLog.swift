@@ -4,7 +4,7 @@ import Metadata
 import Model
 import TestSupport
 
-@testable import Broker
+@testable import KRaftServer
 
 /// An in-memory metadata log whose commits and leadership the test controls.
 final class MemoryRecordLog: RecordLog {

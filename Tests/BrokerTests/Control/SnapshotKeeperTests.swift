@@ -4,7 +4,7 @@ import Model
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import KRaftServer
 
 @Suite("Metadata snapshots")
 struct SnapshotKeeperTests {

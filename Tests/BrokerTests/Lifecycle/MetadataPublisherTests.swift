@@ -9,7 +9,11 @@ import TestSupport
 import Testing
 import Wire
 
-@testable import Broker
+@testable import ClusterMembership
+@testable import LogManager
+@testable import Replicas
+@testable import RequestDispatch
+@testable import ServerCore
 
 @Suite("MetadataPublisher")
 struct MetadataPublisherTests {
@@ -53,7 +57,7 @@ struct MetadataPublisherTests {
         let log = try PartitionLog.open(
             TopicPartition("orders", 0), topicID: key.topicID, in: "/data/orders-0", on: disk,
             now: .none)
-        shard.adopt(FoundLog(key: key, log: log, directory: directory, highWatermark: .zero))
+        shard.replicaManager.placement.adopt(FoundLog(key: key, log: log, directory: directory, highWatermark: .zero))
     }
 
     private func position(_ offset: Offset) -> MetadataPosition {
@@ -77,20 +81,20 @@ struct MetadataPublisherTests {
 
     @Test func `a log is kept if its topic was created after the loaded metadata snapshot`() {
         publisher.loaded([], endingAt: position(10))
-        #expect(shard.partitions[key] != nil)
+        #expect(shard.replicaManager.partitions[key] != nil)
         publisher.committed(topic, endingAt: position(12))
         publisher.registered(at: BrokerEpoch(13))
         publisher.committed([], endingAt: position(13))
-        #expect(shard.partitions[key] != nil)
+        #expect(shard.replicaManager.partitions[key] != nil)
     }
 
     @Test func `a log of an unknown topic is removed once metadata reaches the registration`() {
         publisher.loaded([], endingAt: position(10))
         publisher.registered(at: BrokerEpoch(13))
         publisher.committed([], endingAt: position(12))
-        #expect(shard.partitions[key] != nil, "what is committed may still name it")
+        #expect(shard.replicaManager.partitions[key] != nil, "what is committed may still name it")
         publisher.committed([], endingAt: position(13))
-        #expect(shard.partitions[key] == nil)
+        #expect(shard.replicaManager.partitions[key] == nil)
     }
 
     /// The cases are: the topic was deleted while the node was down (0), the topic is deleted now (1), and the replica
@@ -99,8 +103,8 @@ struct MetadataPublisherTests {
         let old = PartitionKey(TopicID(UUID(high: 5, low: 6)), 0)
         let name = TopicPartition("old", 0)
         try disk.createDirectory("/data/old-0", withParents: false)
-        shard.unplaceable.insert(old)
-        shard.unreadable[old] = (name, directory)
+        shard.replicaManager.placement.unplaceable.insert(old)
+        shard.replicaManager.placement.unreadable[old] = (name, directory)
         if way > 0 { publisher.committed(topic(name.topic, old), endingAt: position(2)) }
         publisher.committed([], endingAt: position(3))
         publisher.registered(at: BrokerEpoch(3))
@@ -115,7 +119,7 @@ struct MetadataPublisherTests {
         #expect(!disk.exists("/data/old-0"))
         let left = try disk.list("/data").map(\.name).filter { $0.hasPrefix("old-0.") }
         #expect(left.count == 1 && left.allSatisfy { $0.hasSuffix(way > 0 ? "-delete" : "-stray") })
-        #expect(shard.unplaceable.isEmpty && shard.unreadable.isEmpty)
+        #expect(shard.replicaManager.placement.unplaceable.isEmpty && shard.replicaManager.placement.unreadable.isEmpty)
         #expect(directory.mayInherit(name))
     }
 
@@ -124,7 +128,7 @@ struct MetadataPublisherTests {
             TopicPartition("old", 0), PartitionKey(TopicID(UUID(high: 5, low: 6)), 0)
         )
         try disk.createDirectory("/data/old-0", withParents: false)
-        shard.unreadable[moved] = (name, directory)
+        shard.replicaManager.placement.unreadable[moved] = (name, directory)
         var move = PartitionChangeRecord()
         move.topicID = moved.topicID.uuid
         move.partitionID = 0
@@ -154,17 +158,17 @@ struct MetadataPublisherTests {
         publisher.committed(topic("again", new), endingAt: position(2))
         publisher.registered(at: BrokerEpoch(3))
         publisher.committed([], endingAt: position(3))
-        #expect(shard.partitions[new] == nil && !directory.isOffline)
+        #expect(shard.replicaManager.partitions[new] == nil && !directory.isOffline)
         loop.pass(.milliseconds(20))
-        #expect(shard.partitions[new] != nil && !directory.isOffline)
+        #expect(shard.replicaManager.partitions[new] != nil && !directory.isOffline)
     }
 
     @Test func `a registered node immediately removes a log that a new snapshot does not list`() {
         publisher.committed(topic, endingAt: position(2))
         publisher.committed([], endingAt: position(3))
         publisher.registered(at: BrokerEpoch(3))
-        #expect(shard.partitions[key] != nil)
+        #expect(shard.replicaManager.partitions[key] != nil)
         publisher.loaded([], endingAt: position(9))
-        #expect(shard.partitions[key] == nil)
+        #expect(shard.replicaManager.partitions[key] == nil)
     }
 }

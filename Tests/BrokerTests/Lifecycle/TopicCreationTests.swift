@@ -2,7 +2,8 @@ import Model
 import Ports
 import Testing
 
-@testable import Broker
+@testable import ClusterMembership
+@testable import ServerCore
 
 @Suite("Automatic topic creation")
 struct TopicCreationTests {

@@ -6,7 +6,7 @@ import Raft
 import TestSupport
 import Testing
 
-@testable import Broker
+@testable import KRaftServer
 
 @Suite("RaftDriver")
 struct RaftDriverTests {

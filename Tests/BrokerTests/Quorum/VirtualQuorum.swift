@@ -11,7 +11,10 @@ import Testing
 import Wire
 import WireMessages
 
-@testable import Broker
+@testable import KRaftServer
+@testable import KafkaAPIs
+@testable import RequestDispatch
+@testable import ServerCore
 
 /// A quorum listener that records the commits, snapshots and leadership changes that a node delivers to it.
 final class Told: QuorumListener {

@@ -4,8 +4,6 @@ import Ports
 import Wire
 import WireMessages
 
-@testable import Broker
-
 /// A single-threaded event loop with virtual time, on which a test runs several drivers.
 final class VirtualLoop: Loop, @unchecked Sendable {
     // SAFETY: each test runs on a single thread.

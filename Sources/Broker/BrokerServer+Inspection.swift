@@ -1,0 +1,217 @@
+internal import ClusterMembership
+internal import Controller
+internal import KRaftServer
+internal import LogManager
+internal import LogStorage
+public import Metadata
+public import Model
+public import Ports
+internal import Raft
+internal import Replicas
+internal import Replication
+internal import RequestDispatch
+internal import ServerCore
+
+/// One node's view of the metadata quorum.
+public struct QuorumFacts: Equatable, Sendable {
+    public let term: Term
+    public let isLeader: Bool
+    /// The high watermark of the metadata log, or nil until a leader has reported it.
+    public let highWatermark: Offset?
+    /// The leader of the term, if known. It can be this node.
+    public let leader: BrokerID?
+    /// The candidate that this node voted for in the term. A leader does not report its vote.
+    public let voted: BrokerID?
+    /// The offset of the current voter set in the log, or `.none` if the log does not contain it.
+    public let votersOffset: Offset
+    public let logEnd: Offset
+    /// The time that the replica currently adds to its configured timeouts.
+    public let timeoutExtension: Duration
+
+    public init(
+        term: Term, isLeader: Bool, highWatermark: Offset?, leader: BrokerID? = nil,
+        voted: BrokerID? = nil, votersOffset: Offset = .none, logEnd: Offset = Offset(.max),
+        timeoutExtension: Duration = .zero
+    ) {
+        self.term = term
+        self.isLeader = isLeader
+        self.highWatermark = highWatermark
+        self.leader = leader
+        self.voted = voted
+        self.votersOffset = votersOffset
+        self.logEnd = logEnd
+        self.timeoutExtension = timeoutExtension
+    }
+}
+
+/// One node's view of one of its partition replicas.
+public struct ReplicaFacts: Equatable, Sendable {
+    public let key: PartitionKey
+    public let partition: TopicPartition
+    public let isLeader: Bool
+    public let leaderEpoch: LeaderEpoch
+    /// The epoch of the partition state that the replica currently uses.
+    public let partitionEpoch: PartitionEpoch
+    /// The leader's ISR. Empty on a follower.
+    public let inSyncReplicas: [BrokerID]
+    public let logEndOffset: Offset
+    public let highWatermark: Offset
+    /// True if the topic requires an fsync before a write is acknowledged.
+    public let flushesBeforeAck: Bool
+    /// True if the log is compacted.
+    public let isCompacted: Bool
+    /// The path of the log directory that holds the replica.
+    public let directory: String
+    /// The start offset of the latest leader epoch in the log.
+    public let newestEpochStart: Offset?
+    public let logStartOffset: Offset
+    /// The offset below which the log has been compacted.
+    public let cleanedUpTo: Offset
+
+    public init(
+        key: PartitionKey, partition: TopicPartition, isLeader: Bool, leaderEpoch: LeaderEpoch,
+        partitionEpoch: PartitionEpoch, inSyncReplicas: [BrokerID], logEndOffset: Offset,
+        highWatermark: Offset, flushesBeforeAck: Bool = true, isCompacted: Bool = false,
+        directory: String, newestEpochStart: Offset? = nil, logStartOffset: Offset = .zero,
+        cleanedUpTo: Offset = .zero
+    ) {
+        self.key = key
+        self.partition = partition
+        self.isLeader = isLeader
+        self.leaderEpoch = leaderEpoch
+        self.partitionEpoch = partitionEpoch
+        self.inSyncReplicas = inSyncReplicas
+        self.logEndOffset = logEndOffset
+        self.highWatermark = highWatermark
+        self.flushesBeforeAck = flushesBeforeAck
+        self.isCompacted = isCompacted
+        self.directory = directory
+        self.newestEpochStart = newestEpochStart
+        self.logStartOffset = logStartOffset
+        self.cleanedUpTo = cleanedUpTo
+    }
+}
+
+/// A fingerprint of `ReplicaFacts` for cheap change detection. It holds only scalars and needs no reference counting.
+public struct ReplicaGlance: Equatable, Sendable {
+    fileprivate let key: PartitionKey
+    public let isLeader: Bool
+    fileprivate let leaderEpoch: LeaderEpoch
+    /// Stands in for the ISR, because every ISR change increments the partition epoch.
+    fileprivate let partitionEpoch: PartitionEpoch
+    fileprivate let logEndOffset: Offset
+    fileprivate let highWatermark: Offset
+    fileprivate let newestEpochStart: Offset?
+    fileprivate let logStartOffset: Offset
+    fileprivate let cleanedUpTo: Offset
+    fileprivate let flushesBeforeAck: Bool
+    fileprivate let isCompacted: Bool
+    fileprivate let directory: ObjectIdentifier
+}
+
+/// The state that one of a broker's loops uses to serve requests as a leader.
+public struct StandingFacts: Sendable {
+    /// The broker epoch of the current registration.
+    public let epoch: BrokerEpoch
+    public let hasLease: Bool
+    /// The last offset of the loop's metadata image.
+    public let metadataOffset: Offset
+    /// True if a log directory is offline.
+    public let hasOfflineDirectory: Bool
+}
+
+/// Read access to internal state for external invariant checkers, such as the simulator.
+extension BrokerServer {
+    /// This node's view of the quorum. Use only on the metadata loop.
+    public var quorumFacts: QuorumFacts {
+        cluster.take().quorum.look { raft in
+            let election = raft.electionState
+            return QuorumFacts(
+                term: raft.term, isLeader: raft.isLeader, highWatermark: raft.highWatermark,
+                leader: election.leader, voted: election.voted?.id,
+                votersOffset: raft.log.voters.latestOffset, logEnd: raft.log.end,
+                timeoutExtension: raft.timeoutExtension)
+        }
+    }
+
+    /// The current voters. Use only on the metadata loop.
+    public var quorumVoters: [ReplicaKey] {
+        cluster.take().quorum.raft.voters.voters.map(\.key)
+    }
+
+    /// The latest published metadata image, which contains only committed records. Use only on the metadata loop.
+    public var metadataImage: MetadataImage { cluster.take().publisher.image }
+
+    /// The last replayed metadata offset, which is cheap enough to poll. Use only on the metadata loop.
+    public var metadataOffset: Offset { cluster.take().publisher.replayedOffset }
+
+    /// The error of the last operation whose records failed the controller's validation, or nil if none has failed. Use
+    /// only on the metadata loop.
+    public var wrongDecision: String? { cluster.take().controller?.wrongDecision?.message }
+
+    /// Returns the state of the shard on `loop`, or nil if `loop` has no shard. Call only on that loop.
+    public func standingFacts(on loop: any Loop) -> StandingFacts? {
+        guard let shard = shards.first(where: { $0.loop === loop })?.take() else { return nil }
+        return StandingFacts(
+            epoch: shard.context.brokerEpoch, hasLease: shard.context.node.lease.isHeld(at: loop.now),
+            metadataOffset: shard.context.image.position.lastOffset,
+            hasOfflineDirectory: shard.replicaManager.storage.hasOffline)
+    }
+
+    /// Returns the metadata image of the shard on `loop`. Call only on that loop.
+    public func standingImage(on loop: any Loop) -> MetadataImage? {
+        shards.first { $0.loop === loop }?.take().context.image
+    }
+
+    /// Breaks the reference cycles of the components on `loop`, so that a process that runs many nodes can free this
+    /// one. Call only on that loop, after its last event.
+    public func letGo(on loop: any Loop) {
+        if let shard = shards.first(where: { $0.loop === loop })?.take() {
+            shard.processEnded()
+        } else if let listenerShard, listenerShard.loop === loop {
+            listenerShard.take().disconnectFromCluster()
+        } else {
+            let link = cluster.take()
+            link.failed = nil
+            link.checkpointsWanted = nil
+            link.serving = nil
+        }
+    }
+
+    /// Calls `body` for each replica that `loop` owns, in unspecified order, with its fingerprint and a closure that
+    /// computes its full state. Call only on that loop.
+    public func forEachReplica(
+        on loop: any Loop, _ body: (ReplicaGlance, () -> ReplicaFacts) -> Void
+    ) {
+        guard let shard = shards.first(where: { $0.loop === loop }) else { return }
+        for partition in shard.take().replicaManager.partitions.values where !partition.isUnconfirmed {
+            body(partition.glance) { partition.facts }
+        }
+    }
+}
+
+extension Partition {
+    fileprivate var glance: ReplicaGlance {
+        ReplicaGlance(
+            key: key, isLeader: leader != nil,
+            leaderEpoch: leader?.leaderEpoch ?? follower?.leaderEpoch ?? .none,
+            partitionEpoch: leader?.partitionEpoch ?? assigned.partitionEpoch,
+            logEndOffset: log.logEndOffset, highWatermark: highWatermark,
+            newestEpochStart: log.latestEpochEntry?.startOffset, logStartOffset: log.logStartOffset,
+            cleanedUpTo: log.cleanedUpTo, flushesBeforeAck: settings.flushBeforeAck,
+            isCompacted: settings.cleaning != nil,
+            directory: ObjectIdentifier(directory))
+    }
+
+    fileprivate var facts: ReplicaFacts {
+        ReplicaFacts(
+            key: key, partition: name, isLeader: leader != nil,
+            leaderEpoch: leader?.leaderEpoch ?? follower?.leaderEpoch ?? .none,
+            partitionEpoch: leader?.partitionEpoch ?? assigned.partitionEpoch,
+            inSyncReplicas: leader?.inSyncReplicas ?? [], logEndOffset: log.logEndOffset,
+            highWatermark: highWatermark, flushesBeforeAck: settings.flushBeforeAck,
+            isCompacted: settings.cleaning != nil, directory: directory.path,
+            newestEpochStart: log.latestEpochEntry?.startOffset, logStartOffset: log.logStartOffset,
+            cleanedUpTo: log.cleanedUpTo)
+    }
+}

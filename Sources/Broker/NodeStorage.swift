@@ -1,0 +1,115 @@
+internal import Configuration
+internal import InternalRecords
+internal import KRaftServer
+internal import LogManager
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import ServerCore
+internal import Telemetry
+
+/// The storage that is opened before the event loops run: the metadata log and the bootstrap metadata. Partition logs
+/// are opened later by `LogLoading`.
+final class NodeStorage {
+    let clusterID: String
+    let metadata: MetadataStore
+    /// Identity of the directory that holds the metadata log.
+    let metadataID: DirectoryID
+    /// The bootstrap records that `storage format` wrote for a new cluster.
+    let bootstrap: [MetadataRecord]
+
+    private init(
+        clusterID: String, metadata: MetadataStore, metadataID: DirectoryID,
+        bootstrap: [MetadataRecord]
+    ) {
+        self.clusterID = clusterID
+        self.metadata = metadata
+        self.metadataID = metadataID
+        self.bootstrap = bootstrap
+    }
+
+    /// Reserves disk space for the metadata log. If the disk is already full, the reserve from the previous run is
+    /// released immediately, because opening logs may need to write.
+    private static func keepRoom(
+        in home: OpenDirectory, _ all: [LogDirectoryHandle], _ fileSystem: any FileSystem,
+        _ log: Log
+    ) throws(FileError) {
+        let path = home.directory.path
+        let volume = try fileSystem.volume(of: path)
+        let neighbours = all.filter { handle in
+            do throws(FileError) {
+                return try fileSystem.volume(of: handle.path) == volume
+            } catch {
+                // Assume that it is on the same volume.
+                return true
+            }
+        }
+        let reserve = try DiskReserve(in: path, on: fileSystem) {
+            for handle in neighbours where handle.noteFull() {
+                log.error(
+                    "diskFull", ["directory": handle.path, "cause": "no room for the metadata log"])
+            }
+        }
+        home.handle.reserve = reserve
+        do throws(FileError) {
+            try reserve.take()
+            if try fileSystem.freeBytes(at: path) < LogDirectoryHandle.roomMin {
+                _ = try reserve.release()
+            }
+        } catch {
+            guard error.kind == .noSpace else { throw error }
+            home.handle.noteFull()
+            log.error("diskFull", ["directory": path, "cause": error])
+        }
+    }
+
+    /// Opens the metadata log in the validated storage.
+    static func open(
+        _ checked: CheckedStorage, world: World, log: Log
+    ) throws(StartError) -> NodeStorage {
+        let configuration = checked.configuration
+        guard
+            let home = checked.directories.first(where: {
+                $0.directory.path == configuration.metadataDirectory
+            })
+        else { preconditionFailure("a node does not start without its metadata directory") }
+        do throws(FileError) {
+            try keepRoom(in: home, checked.directories.map(\.handle), world.fileSystem, log)
+        } catch {
+            throw StartError(LogDirectory.remedy(for: .file(error), at: home.directory.path))
+        }
+        do throws(MetadataStoreError) {
+            let metadata = try MetadataStore.open(
+                in: home.directory.path, configuration, on: world.fileSystem,
+                now: world.dataLoops[0].wallTime)
+            metadata.reserve = home.handle.reserve
+            let opening = metadata.log.opening
+            if opening.bytesCutOff > 0 || opening.segmentsRemoved > 0 {
+                // A torn last write is normal after a power loss. Anything more is corruption, which a controller can
+                // repair from the other controllers if there are any.
+                log.warn(
+                    "metadataLogCut",
+                    [
+                        "logEnd": metadata.log.logEndOffset.rawValue,
+                        "bytesCutOff": opening.bytesCutOff,
+                        "segmentsRemoved": opening.segmentsRemoved,
+                        "fault": opening.fault ?? "none",
+                    ])
+            }
+            if metadata.forgotten.isThere, configuration.isController {
+                log.warn(
+                    "metadataForgotten",
+                    [
+                        "logEnd": metadata.log.logEndOffset.rawValue,
+                        "cause": metadata.forgotten.meaning,
+                    ])
+            }
+            return NodeStorage(
+                clusterID: checked.clusterID, metadata: metadata, metadataID: home.handle.id,
+                bootstrap: try MetadataStore.bootstrapRecords(
+                    in: home.directory.path, on: world.fileSystem))
+        } catch {
+            throw StartError(error.description)
+        }
+    }
+}

@@ -1,0 +1,54 @@
+internal import Model
+internal import Ports
+
+/// A wait until this broker has applied the metadata records that its local log already contains.
+///
+/// A follower appends a record one round trip before it learns that the record is committed, and the controller
+/// responds to the client in between. Without this wait, a client could create a topic and then find that the broker
+/// does not know it. The wait is best effort: it does not cover records that have not arrived. It runs on the metadata
+/// loop.
+package final class MetadataBarrier {
+    /// The longest wait. It applies when the quorum cannot commit the records.
+    static let timeout = Duration.milliseconds(100)
+    /// The most waiters. Further callers continue at once.
+    static let waitersMax = 10_000
+
+    private struct Waiter {
+        let offset: Offset
+        let deadline: Instant
+        let body: () -> Void
+    }
+
+    private let loop: any Loop
+    private let logEndOffset: () -> Offset
+    private let appliedOffset: () -> Offset
+    private var waiters: [Waiter] = []
+
+    /// - Parameters:
+    ///   - logEndOffset: The end of the local metadata log, including uncommitted records.
+    ///   - appliedOffset: The last offset that all shards have applied.
+    init(
+        loop: any Loop, logEndOffset: @escaping () -> Offset, appliedOffset: @escaping () -> Offset
+    ) {
+        self.loop = loop
+        self.logEndOffset = logEndOffset
+        self.appliedOffset = appliedOffset
+    }
+
+    /// Runs `body` when the records now in the log are applied, or after `timeout`.
+    package func wait(_ body: @escaping () -> Void) {
+        let last = logEndOffset() - 1
+        guard appliedOffset() < last, waiters.count < Self.waitersMax else { return body() }
+        let deadline = loop.now + Self.timeout
+        waiters.append(Waiter(offset: last, deadline: deadline, body: body))
+        loop.arm(at: deadline) { [weak self] in self?.release() }
+    }
+
+    /// Runs the waiters whose records are applied or whose deadline has passed, in order of arrival.
+    func release() {
+        let (applied, now) = (appliedOffset(), loop.now)
+        let ready = Array(waiters.prefix { $0.offset <= applied || $0.deadline <= now })
+        waiters.removeFirst(ready.count)
+        for waiter in ready { waiter.body() }
+    }
+}

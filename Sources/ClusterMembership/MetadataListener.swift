@@ -1,0 +1,34 @@
+package import Metadata
+package import Model
+package import Replication
+package import Security
+package import ServerCore
+
+/// Receives what the control plane publishes to one shard. All methods are called on that shard's loop.
+package protocol MetadataListener: AnyObject, SendableMetatype {
+    /// Applies a new metadata image. `delta` describes the changes since the previous image.
+    func apply(_ next: MetadataImage, _ delta: MetadataDelta)
+    /// Replaces the image of a shard that hosts no partitions.
+    func replaceImage(with image: MetadataImage)
+    /// Reports that the next image is a full reload from a snapshot.
+    func snapshotLoaded()
+    /// Installs a new authorizer.
+    func accessChanged(_ authorizer: Authorizer)
+    /// Installs new SCRAM credentials.
+    func credentialsChanged(_ credentials: ScramCredentials)
+    /// Reports the epoch of this broker's new registration.
+    func brokerRegistered(at epoch: BrokerEpoch)
+    /// Delivers the controller's response to an ISR change.
+    func proposalAnswered(_ proposal: ISRProposal, _ verdict: ISRVerdict)
+    /// Reports the followers that have stopped fetching while this broker has no lease.
+    func isolationChanged(to status: LeaderIsolation.Status)
+    /// Reports that the leadership of `topics` has moved away from an unresponsive broker.
+    func refreshClients(of topics: Set<TopicID>, movedFrom leader: BrokerID, at time: Instant)
+
+    /// The last known active controller.
+    var controllerID: BrokerID? { get set }
+    /// The API versions of the active controller.
+    var controllerVersions: PeerVersions? { get set }
+    /// The last known `kraft.version`.
+    var kraftVersion: Int16 { get set }
+}

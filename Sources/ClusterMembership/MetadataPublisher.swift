@@ -1,0 +1,197 @@
+internal import Configuration
+internal import InternalRecords
+package import Metadata
+package import Model
+internal import Ports
+internal import Security
+internal import ServerCore
+internal import Telemetry
+
+/// The component that replays committed metadata and publishes each new image to the shards, like Kafka's
+/// `MetadataLoader`. Confined to the metadata loop.
+///
+/// All records committed in one loop iteration produce one image. Each shard acknowledges an image after applying it.
+/// The lowest acknowledged offset is the broker's applied offset, which heartbeats report.
+package final class MetadataPublisher {
+    private let node: Node
+    private let loop: any Loop
+    private let shards: [LoopBound<any MetadataListener>]
+    /// The shard of the controller listeners, which owns no partitions.
+    var listenerShard: LoopBound<any MetadataListener>?
+    private var replay = MetadataReplay()
+    /// The last replayed offset, including the records of an open metadata transaction.
+    package private(set) var replayedOffset = Offset.none
+    private var applied: [Offset]
+    private var isArmed = false
+    /// The condition for publishing the first image to the shards.
+    private var gate: Gate
+    private enum Gate {
+        /// The broker is not registered yet.
+        case closed
+        /// Publishing starts when replay reaches this offset, which is the broker's registration record.
+        case opensAt(Offset)
+        case open
+    }
+    /// Called when `appliedOffset` advances.
+    var appliedMore: (() -> Void)?
+    private let lastOffset: Gauge
+    private let lastTimestamp: Gauge
+    private let failures: Counter
+
+    init(node: Node, shards: [LoopBound<any MetadataListener>]) {
+        self.node = node
+        self.shards = shards
+        loop = node.world.metadataLoop
+        applied = Array(repeating: .none, count: shards.count)
+        gate = node.configuration.isBroker ? .closed : .open
+        lastOffset = node.metrics.gauge(Catalogue.brokerMetadataOffset)
+        lastTimestamp = node.metrics.gauge(Catalogue.brokerMetadataTimestamp)
+        failures = node.metrics.counter(Catalogue.metadataApplyErrors)
+    }
+
+    /// True if replayed ACL changes have not been published to the shards yet.
+    private var hasNewAccess = true
+    /// True if replayed SCRAM credential changes have not been published to the shards yet.
+    private var hasNewCredentials = true
+    /// The log end offset at startup. Until replay reaches it, the shards' credentials are newer than the replayed
+    /// ones.
+    var storedEnd = Offset.zero
+    /// True once the quorum has delivered committed records. The state on disk alone may lack recent ACLs.
+    private var isOfThePresent = false
+
+    /// The newest image, which the shards may not have applied yet.
+    package var image: MetadataImage { replay.published }
+
+    /// The image to use for a snapshot, or nil during a metadata transaction.
+    var snapshotImage: MetadataImage? { replay.isInTransaction ? nil : replay.latest }
+
+    /// The highest offset that every shard has applied.
+    var appliedOffset: Offset { applied.min() ?? .none }
+
+    /// Replays committed records that end at `position`.
+    func committed(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
+        isOfThePresent = true
+        replayed(records, endingAt: position)
+    }
+
+    private func replayed(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
+        do throws(ReplayError) {
+            try replay.replay(records, endingAt: position)
+        } catch {
+            // Crash, because this node's state would otherwise diverge from the controllers' state.
+            failures.add()
+            node.log.error(
+                "metadataReplayFailed",
+                ["offset": position.lastOffset.rawValue, "cause": "\(error)"])
+            preconditionFailure("metadata at \(position.lastOffset.rawValue): \(error)")
+        }
+        replayedOffset = position.lastOffset
+        hasNewAccess = hasNewAccess || records.contains(where: \.changesAccess)
+        for record in records where record.changesCredentials {
+            hasNewCredentials = true
+            tell(record)
+        }
+        arm()
+    }
+
+    /// Logs a new SCRAM credential in Kafka's wording, because scripts that create a user wait for that line.
+    private func tell(_ record: MetadataRecord) {
+        guard case .userScramCredential(let credential) = record,
+            let mechanism = ScramMechanism(rawValue: credential.mechanism)
+        else { return }
+        let name = String(mechanism.name.map { $0 == "-" ? "_" : $0 })
+        node.log.info(
+            "userChanged",
+            [
+                "user": credential.name,
+                "inKafkasWords": "Replayed UserScramCredentialRecord creating new entry for "
+                    + "\(credential.name) with mechanism \(name)",
+            ])
+    }
+
+    /// Replaces all replayed state with the contents of a snapshot.
+    func loaded(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
+        replay = MetadataReplay()
+        hasNewAccess = true
+        hasNewCredentials = true
+        for shard in shards { shard.post { $0.snapshotLoaded() } }
+        replayed(records, endingAt: position)
+    }
+
+    /// Allows publishing once replay reaches the broker's registration record.
+    ///
+    /// Shards receive no earlier image, because it would be stale. They would become leaders in old epochs, which their
+    /// logs must not record, and would delete replicas that were created later.
+    func registered(at epoch: BrokerEpoch) {
+        guard case .closed = gate else { return }
+        gate = .opensAt(Offset(epoch.rawValue))
+        arm()
+    }
+
+    private var isOpen: Bool {
+        switch gate {
+        case .closed: return false
+        case .open: return true
+        case .opensAt(let offset):
+            guard replay.published.position.lastOffset >= offset else { return false }
+            gate = .open
+            return true
+        }
+    }
+
+    private func arm() {
+        guard !isArmed else { return }
+        isArmed = true
+        loop.atEndOfTurn { [weak self] in self?.publish() }
+    }
+
+    private func publish() {
+        isArmed = false
+        publishAccess()
+        publishCredentials()
+        guard isOpen else { return }
+        let (image, delta) = replay.take()
+        lastOffset.set(image.position.lastOffset.rawValue)
+        lastTimestamp.set(image.position.timestamp.rawValue)
+        listenerShard?.post { $0.replaceImage(with: image) }
+        let me = LoopBound(self, on: loop)
+        for (index, shard) in shards.enumerated() {
+            shard.post { shard in
+                shard.apply(image, delta)
+                me.run { $0.applied(image.position.lastOffset, by: index) }
+            }
+        }
+        LeaderChangeListener(node: node, shards: shards).metadataPublished(image, delta)
+    }
+
+    /// Publishes ACLs independently of the image, because a combined node serves controller requests before its broker
+    /// is registered.
+    private func publishAccess() {
+        guard isOfThePresent, hasNewAccess, !replay.isInTransaction,
+            let settings = node.configuration.authorization
+        else { return }
+        hasNewAccess = false
+        let authorizer = Authorizer(settings, replay.published)
+        for shard in shards { shard.post { $0.accessChanged(authorizer) } }
+        listenerShard?.post { $0.accessChanged(authorizer) }
+    }
+
+    /// Publishes SCRAM credentials independently of the image, because nodes authenticate before the quorum has formed
+    /// and while its first records are replicated.
+    private func publishCredentials() {
+        guard node.logins.needsCredentials, isOfThePresent, hasNewCredentials,
+            !replay.isInTransaction, replayedOffset.next >= storedEnd,
+            !replay.published.finalizedFeatures.isEmpty
+        else { return }
+        hasNewCredentials = false
+        let credentials = replay.published.scramCredentials
+        for shard in shards { shard.post { $0.credentialsChanged(credentials) } }
+        listenerShard?.post { $0.credentialsChanged(credentials) }
+    }
+
+    private func applied(_ offset: Offset, by shard: Int) {
+        let before = appliedOffset
+        applied[shard] = offset
+        if appliedOffset > before { appliedMore?() }
+    }
+}

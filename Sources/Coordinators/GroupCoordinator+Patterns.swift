@@ -1,0 +1,160 @@
+internal import Groups
+internal import Metadata
+package import Model
+package import Patterns
+internal import Ports
+internal import Security
+internal import ServerCore
+internal import Telemetry
+
+/// Regular expression subscriptions, which are compiled and matched on a background thread.
+extension GroupCoordinator {
+    /// Validates `pattern` and calls `body` with the error, or with nil if it is valid. Calls `refused` instead if the
+    /// coordinator has been unloaded in the meantime or the background queue is full.
+    package func check(
+        _ pattern: Identifier, in group: Identifier,
+        refused: @escaping @Sendable (ErrorCode) -> Void,
+        _ body: @escaping @Sendable (GroupCoordinator, PatternError?) -> Void
+    ) {
+        guard !mind.knows(pattern, in: group) else {
+            body(self, nil)
+            return
+        }
+        let image = context.image
+        let home = LoopBound(self, on: context.loop)
+        let loop = context.loop
+        let isTaken = log.inBackground {
+            let fault = Self.fault(of: pattern, image)
+            loop.post {
+                let coordinator = home.take()
+                if let refusal = coordinator.refusal {
+                    refused(refusal)
+                } else {
+                    body(coordinator, fault)
+                }
+            }
+        }
+        if !isTaken { refused(.coordinatorNotAvailable) }
+    }
+
+    private static func fault(of pattern: Identifier, _ image: MetadataImage) -> PatternError? {
+        do throws(PatternError) {
+            _ = try TopicPattern.compile(pattern.text).matching(names(in: image))
+            return nil
+        } catch {
+            return error
+        }
+    }
+
+    /// The backoff before matching is retried when the background queue is full.
+    static let retryAfter = Duration.seconds(1)
+
+    /// Matches the group's patterns against all topic names.
+    func resolve(_ group: Identifier) {
+        // Defer to the end of the loop iteration, because the subscribing member's record may follow this effect.
+        context.loop.atEndOfTurn { [weak self] in self?.match(group) }
+    }
+
+    /// Records the principal of a member's heartbeat. The group's patterns match only topics that it may describe.
+    package func heard(from principal: Identifier, in group: Identifier, subscribing isSubscribing: Bool) {
+        guard isSubscribing || subscribers.isLacking(group) else { return }
+        if subscribers.note(principal, in: group) { resolve(group) }
+    }
+
+    private func match(_ group: Identifier) {
+        let patterns = mind.patterns(of: group)
+        let image = context.image
+        let authorizer = context.authorizer
+        // After a failover the principal is unknown until a member sends a heartbeat.
+        let isNeeded = authorizer != nil && !patterns.isEmpty
+        guard let subscriber = subscribers.subscriber(of: group, needed: isNeeded) else { return }
+        let home = LoopBound(self, on: context.loop)
+        let loop = context.loop
+        let isTaken = log.inBackground {
+            let names = Self.names(in: image)
+            var found: [(pattern: Identifier, topics: [Identifier])] = []
+            var failures: [(pattern: Identifier, error: PatternError)] = []
+            for (pattern, hosts) in patterns {
+                do throws(PatternError) {
+                    let matching = try TopicPattern.compile(pattern.text).matching(names).map(
+                        Identifier.init)
+                    let shown = matching.filter {
+                        authorizer.shows($0, to: subscriber, from: hosts)
+                    }
+                    found.append((pattern, shown))
+                } catch {
+                    failures.append((pattern, error))
+                }
+            }
+            let done = (found, failures)
+            loop.post { home.take().matched(group, done.0, done.1, image) }
+        }
+        guard !isTaken else { return }
+        context.loop.arm(at: context.loop.now + Self.retryAfter) { [weak self] in self?.match(group) }
+    }
+
+    private func matched(
+        _ group: Identifier, _ found: [(pattern: Identifier, topics: [Identifier])],
+        _ failures: [(pattern: Identifier, error: PatternError)], _ image: MetadataImage
+    ) {
+        for failure in failures {
+            context.node.log.warn(
+                "patternNotMatched",
+                ["group": group, "pattern": failure.pattern, "cause": "\(failure.error)"])
+        }
+        handle { mind, now, time in
+            mind.resolved(
+                group, found, version: image.position.lastOffset.rawValue, now: now, time: time)
+        }
+    }
+
+    /// Returns the topic names that a pattern can match. Internal topics are excluded, as in client-side matching.
+    private static func names(in image: MetadataImage) -> [String] {
+        var names: [String] = []
+        image.topics.forEach { _, topic in
+            if !InternalTopics.contains(topic.name) { names.append(topic.name.text) }
+        }
+        return names.sorted()
+    }
+}
+
+extension Optional<Authorizer> {
+    /// Returns true if `principal`, the latest subscriber, may describe `topic` from the host of every member.
+    fileprivate func shows(
+        _ topic: Identifier, to principal: Identifier, from hosts: Set<Identifier>
+    ) -> Bool {
+        guard let self else { return true }
+        return hosts.allSatisfy {
+            self.allows(
+                principal, from: Identifier(String($0.text.drop { $0 == "/" })), to: .describe,
+                .topic, topic)
+        }
+    }
+}
+
+/// The principal that last subscribed in each group, used to filter pattern matches by ACLs.
+struct PatternSubscribers {
+    /// The most groups to track. At the limit the table is cleared, and later heartbeats refill it.
+    static let countMax = 10_000
+
+    private var principals: [Identifier: Identifier] = [:]
+    /// The groups whose pattern matching waits for a member's heartbeat to supply a principal.
+    private var lacking: Set<Identifier> = []
+
+    func isLacking(_ group: Identifier) -> Bool { !lacking.isEmpty && lacking.contains(group) }
+
+    /// Stores the group's principal. Returns true if pattern matching was waiting for it.
+    mutating func note(_ principal: Identifier, in group: Identifier) -> Bool {
+        if principals.count >= Self.countMax { principals.removeAll() }
+        principals[group] = principal
+        return lacking.remove(group) != nil
+    }
+
+    /// Returns the group's principal. If it is needed but unknown, marks the group as waiting and returns nil.
+    mutating func subscriber(of group: Identifier, needed isNeeded: Bool) -> Identifier? {
+        guard isNeeded else { return AccessRule.anonymous }
+        if let known = principals[group] { return known }
+        lacking.insert(group)
+        return nil
+    }
+}

@@ -1,0 +1,250 @@
+internal import Bytes
+internal import Compression
+internal import Groups
+internal import LogManager
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Records
+internal import Replicas
+internal import Replication
+internal import ServerCore
+internal import Wire
+
+/// A coordinator's view of its partition's log during one leader epoch. It loads the log, appends to it and exposes the
+/// high watermark. Confined to the partition's loop.
+final class CoordinatorLog {
+    /// The number of bytes to load in one loop iteration.
+    static let stepBytes = 512 << 10
+
+    /// An error that prevents the log from being loaded.
+    enum LoadError: Error {
+        case log(LogError)
+        case batch(RecordBatchError)
+        case record(Offset, DecodeError)
+        /// Leadership was lost during the load.
+        case overtaken
+    }
+
+    /// The largest batch, whatever `max.message.bytes` allows. A small request can expand to gigabytes of records.
+    static let batchBytesMax = 64 << 20
+
+    /// A strong reference, because a load or a write may still be in flight when the partition is deleted.
+    private let partition: Partition
+    let epoch: LeaderEpoch
+
+    init(_ partition: Partition, epoch: LeaderEpoch) {
+        self.partition = partition
+        self.epoch = epoch
+    }
+
+    private var loop: any Loop { partition.context.loop }
+
+    /// True while the partition is online and this broker leads it in `epoch`.
+    var isCurrent: Bool { !partition.isOffline && partition.leader?.leaderEpoch == epoch }
+
+    /// Runs slow work on a background thread. Returns false if the work queue is full.
+    func inBackground(_ body: @escaping @Sendable () -> Void) -> Bool {
+        let node = partition.context.node
+        return node.coordinatorWork.perform(
+            for: partition.key.partition, node.world.fileSystem, in: partition.directory.path,
+            body)
+    }
+
+    var highWatermark: Offset { partition.highWatermark }
+
+    // MARK: Loading
+
+    /// The size and the end offset of the loaded log.
+    struct Loaded {
+        let bytes: Int
+        let end: Offset
+    }
+
+    /// A record or a transaction marker read from the log.
+    enum Entry {
+        /// A record, with its producer ID if it is transactional.
+        case record(Record, in: ProducerID?)
+        /// A commit or abort marker.
+        case end(ProducerID, isCommit: Bool)
+    }
+
+    /// Reads the log up to its current end, one chunk per loop iteration. The records may not be committed yet.
+    func load(
+        each: @escaping (Entry) throws(DecodeError) -> Void,
+        done: @escaping (Result<Loaded, LoadError>) -> Void
+    ) {
+        step(
+            from: partition.log.logStartOffset, to: partition.log.logEndOffset, bytes: 0, each,
+            done)
+    }
+
+    private func step(
+        from: Offset, to end: Offset, bytes: Int,
+        _ each: @escaping (Entry) throws(DecodeError) -> Void,
+        _ done: @escaping (Result<Loaded, LoadError>) -> Void
+    ) {
+        guard isCurrent else {
+            done(.failure(.overtaken))
+            return
+        }
+        do throws(LoadError) {
+            let (next, count) = try read(from: from, to: end, each)
+            guard let next, next < end else {
+                done(.success(Loaded(bytes: bytes + count, end: end)))
+                return
+            }
+            let again = LoopBound((self, each, done), on: loop)
+            loop.post {
+                let (log, each, done) = again.take()
+                log.step(from: next, to: end, bytes: bytes + count, each, done)
+            }
+        } catch {
+            done(.failure(error))
+        }
+    }
+
+    /// Reads up to `stepBytes` of batches. Returns the next offset (nil if no batch was read) and the bytes read.
+    private func read(
+        from: Offset, to end: Offset, _ each: (Entry) throws(DecodeError) -> Void
+    ) throws(LoadError) -> (Offset?, Int) {
+        // Retention may advance the log start offset during the load. Continue from the new start.
+        let from = max(from, partition.log.logStartOffset)
+        let bytes: SharedBytes
+        do throws(LogError) {
+            bytes = try partition.log.read(
+                from: from, upTo: end, maxBytes: Self.stepBytes, minOneBatch: true
+            ).load()
+        } catch {
+            throw .log(error)
+        }
+        var batches = RecordBatchSequence(bytes)
+        var next: Offset?
+        while let batch = try Self.next(&batches) {
+            next = batch.lastOffset.next
+            try read(batch, from: from, each)
+        }
+        return (next, bytes.count)
+    }
+
+    private func read(
+        _ batch: RecordBatchView, from: Offset, _ each: (Entry) throws(DecodeError) -> Void
+    ) throws(LoadError) {
+        let producer = batch.header.isTransactional ? batch.header.producerID : nil
+        func tell(_ entry: Entry, at offset: Offset) throws(LoadError) {
+            do throws(DecodeError) { try each(entry) } catch { throw .record(offset, error) }
+        }
+        guard !batch.header.isControl else {
+            if let producer, let marker = try Self.marker(in: batch) {
+                try tell(.end(producer, isCommit: marker.isCommit), at: batch.header.baseOffset)
+            }
+            return
+        }
+        var cursor: RecordCursor
+        do { cursor = try batch.records() } catch { throw .batch(error) }
+        while let record = try Self.next(&cursor) {
+            guard record.offset >= from else { continue }
+            try tell(.record(record, in: producer), at: record.offset)
+        }
+    }
+
+    private static func marker(
+        in batch: RecordBatchView
+    ) throws(LoadError) -> EndTransactionMarker? {
+        do throws(RecordBatchError) { return try batch.endTransactionMarker() } catch {
+            throw .batch(error)
+        }
+    }
+
+    private static func next(
+        _ batches: inout RecordBatchSequence
+    ) throws(LoadError) -> RecordBatchView? {
+        do throws(RecordBatchError) { return try batches.next() } catch { throw .batch(error) }
+    }
+
+    private static func next(_ cursor: inout RecordCursor) throws(LoadError) -> Record? {
+        do throws(RecordBatchError) { return try cursor.next() } catch { throw .batch(error) }
+    }
+
+    // MARK: Appending
+
+    /// Appends one batch, which is transactional if `producer` is set. Returns the offset that the high watermark must
+    /// reach before the write is acknowledged.
+    ///
+    /// Encoding stops as soon as the batch exceeds the size limit. After any failure the log is unchanged.
+    func append<Change>(
+        _ records: [Change], by producer: OffsetProducer?,
+        encode: (Change) throws(EncodeError) -> (key: SharedBytes, value: SharedBytes?)
+    ) -> Result<Offset, CoordinatorError> {
+        precondition(!records.isEmpty, "a write has records")
+        guard isCurrent else { return .failure(CoordinatorError(.notCoordinator)) }
+        var options = RecordBatchBuilder.Options()
+        if let producer {
+            options.isTransactional = true
+            options.producerID = producer.id
+            options.producerEpoch = producer.epoch
+            // Kafka also writes 0. Sequence numbers of coordinator writes are not validated.
+            options.baseSequence = 0
+        }
+        var builder = RecordBatchBuilder(options)
+        let limit = min(
+            partition.settings.validation(produceVersion: 13).sizeMax, Self.batchBytesMax)
+        for record in records {
+            let encoded: (key: SharedBytes, value: SharedBytes?)
+            do throws(EncodeError) {
+                encoded = try encode(record)
+            } catch {
+                return .failure(CoordinatorError(.invalidRequest))
+            }
+            guard builder.sizeInBytes + encoded.key.count + (encoded.value?.count ?? 0) <= limit
+            else {
+                return .failure(CoordinatorError(ofAppend: .messageTooLarge))
+            }
+            builder.append(timestamp: loop.wallTime, key: encoded.key, value: encoded.value)
+        }
+        let batch: SharedBytes
+        do throws(CompressionError) {
+            batch = try builder.finish()
+        } catch {
+            preconditionFailure("nothing was packed")
+        }
+        let part = ProducePart(
+            index: 0, key: partition.key, records: batch, isCoordinators: true)
+        switch partition.append(part, acknowledgement: .all, version: 13) {
+        case .appended(_, let required): return .success(required)
+        case .refused(let outcome): return .failure(CoordinatorError(ofAppend: outcome.error))
+        case .isLarge: return .failure(CoordinatorError(ofAppend: .messageTooLarge))
+        }
+    }
+}
+
+/// The error that a coordinator returns to the client when a write fails.
+struct CoordinatorError: Error, Equatable {
+    let code: ErrorCode
+
+    init(_ code: ErrorCode) { self.code = code }
+
+    /// Maps a log append error to the corresponding coordinator error.
+    init(ofAppend error: ErrorCode) {
+        switch error {
+        case .notEnoughReplicas, .notEnoughReplicasAfterAppend, .requestTimedOut,
+            .unknownTopicOrPartition:
+            code = .coordinatorNotAvailable
+        case .notLeaderOrFollower, .kafkaStorageError: code = .notCoordinator
+        case .messageTooLarge, .recordListTooLarge: code = .unknownServerError
+        default: code = error
+        }
+    }
+}
+
+extension CoordinatorLog.LoadError: CustomStringConvertible {
+    var description: String {
+        switch self {
+        case .log(let error): error.description
+        case .batch(let error): error.description
+        case .record(let offset, let error):
+            "the record at offset \(offset.rawValue) cannot be decoded: \(error)"
+        case .overtaken: "this broker is no longer the leader"
+        }
+    }
+}

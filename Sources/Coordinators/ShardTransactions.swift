@@ -1,0 +1,150 @@
+internal import Configuration
+internal import Metadata
+package import Model
+internal import Ports
+internal import Replicas
+internal import ServerCore
+package import Transactions
+internal import WireMessages
+
+/// The transaction components of one loop: the coordinators of the `__transaction_state` partitions that it leads,
+/// their marker sender, and the routing of requests to the coordinator of any transactional ID.
+package final class ShardTransactions {
+    private unowned let coordinatorManager: CoordinatorManager
+    private var context: ShardContext { coordinatorManager.context }
+    private(set) var coordinators: [PartitionKey: TransactionCoordinator] = [:]
+    let metrics: TransactionMetrics
+    let markers: MarkerSender
+    private let channels: BrokerChannels
+
+    init(_ coordinatorManager: CoordinatorManager) {
+        self.coordinatorManager = coordinatorManager
+        metrics = TransactionMetrics(registry: coordinatorManager.context.node.metrics)
+        markers = MarkerSender(coordinatorManager)
+        channels = BrokerChannels(coordinatorManager.context, for: "transactions")
+    }
+
+    var settings: TransactionSettings {
+        TransactionSettings(
+            context.brokerSettings, level: context.image.level(of: FeatureName.transactionVersion))
+    }
+
+    /// Called once a second.
+    func count() { metrics.count(inOrder, lostMarkers: markers.waitingCount) }
+
+    package func settingsChanged() {
+        guard !coordinators.isEmpty else { return }
+        let settings = settings
+        for coordinator in inOrder { coordinator.settingsChanged(settings) }
+    }
+
+    package var inOrder: [TransactionCoordinator] {
+        coordinators.values.sorted { $0.key.partition < $1.key.partition }
+    }
+
+    func leadershipBegan(_ partition: Partition, _ epoch: LeaderEpoch) {
+        leadershipEnded(partition)
+        let coordinator = TransactionCoordinator(partition, epoch: epoch, coordinatorManager: coordinatorManager)
+        coordinators[partition.key] = coordinator
+        coordinator.begin(at: partition)
+    }
+
+    func leadershipEnded(_ partition: Partition) {
+        coordinators.removeValue(forKey: partition.key)?.close()
+    }
+
+    /// Updates the connections to a broker whose registration has changed.
+    func brokerChanged(_ id: BrokerID) {
+        channels.brokerChanged(id)
+        markers.brokerChanged(id)
+    }
+
+    // MARK: Routing to a coordinator
+
+    /// Asks the local or remote transaction coordinator to add one partition to a transaction. If `isQuestion` is true,
+    /// the coordinator only verifies that the partition was added (KIP-890).
+    func enlist(
+        _ request: EnlistRequest, isQuestion: Bool, _ done: @escaping (ErrorCode) -> Void
+    ) {
+        precondition(request.partitions.count == 1, "a leader asks for its own partition")
+        guard let place = context.image.place(of: request.id, in: InternalTopics.transactions),
+            let leader = context.image.partition(place)?.leader
+        else {
+            done(.coordinatorNotAvailable)
+            return
+        }
+        if leader == context.nodeID {
+            let home = LoopBound(done, on: context.loop)
+            coordinatorManager.enlist(request, isQuestion: isQuestion, isByLeader: true) { codes in
+                home.run { done in done(codes[0]) }
+            }
+        } else if let channel = channels.channel(to: leader) {
+            channel.send(
+                AddPartitionsToTxnRequest(request, isQuestion: isQuestion), versions: 4...5,
+                timeout: context.brokerSettings.duration("request.timeout.ms")
+            ) { result in
+                done(result.code)
+            }
+        } else {
+            done(.coordinatorNotAvailable)
+        }
+    }
+}
+
+extension CoordinatorManager {
+    /// Adds partitions to a transaction on this broker's coordinator, or only verifies them if `isQuestion` is true.
+    /// `done` receives one error code per partition, on any loop.
+    ///
+    /// - Parameter isByLeader: True if the partition leader sent the request. Such a request never waits here, because
+    ///   it would block other producers' requests on the same connection, and the leader retries soon.
+    package func enlist(
+        _ request: EnlistRequest, isQuestion: Bool, isByLeader: Bool,
+        _ done: @escaping @Sendable ([ErrorCode]) -> Void
+    ) {
+        let all: @Sendable (ErrorCode) -> Void = { code in
+            done(request.partitions.map { _ in code })
+        }
+        coordinateTransaction(request.id, isPatient: !isByLeader, refused: all) { coordinator in
+            coordinator.handle(request.id, isPatient: !isByLeader) { reply in
+                switch reply {
+                case .partitions(let codes): done(codes)
+                case .error(let code): all(code)
+                case .producer, .needsProducerID:
+                    preconditionFailure("who enlists partitions is answered by codes")
+                }
+            } _: { mind, ticket, time in
+                isQuestion
+                    ? mind.verify(request, ticket) : mind.enlist(request, ticket, time: time)
+            }
+        }
+    }
+}
+
+extension AddPartitionsToTxnRequest {
+    /// Creates the request that a partition leader sends to the transaction coordinator.
+    fileprivate init(_ request: EnlistRequest, isQuestion: Bool) {
+        self.init()
+        var transaction = AddPartitionsToTxnTransaction()
+        transaction.transactionalID = request.id
+        transaction.producerID = request.producer.id.rawValue
+        transaction.producerEpoch = request.producer.epoch
+        transaction.verifyOnly = isQuestion
+        transaction.topics = request.partitions.byTopic.map { name, partitions in
+            var topic = AddPartitionsToTxnTopic()
+            topic.name = name
+            topic.partitions = partitions
+            return topic
+        }
+        transactions = [transaction]
+    }
+}
+
+extension Result<AddPartitionsToTxnResponse, PeerError> {
+    /// The error code for the single partition in the request.
+    fileprivate var code: ErrorCode {
+        guard case .success(let response) = self else { return .networkException }
+        guard response.errorCode == .none else { return response.errorCode }
+        let told = response.resultsByTransaction.first?.topicResults.first?.resultsByPartition.first
+        return told.map { ErrorCode(rawValue: $0.partitionErrorCode) } ?? .unknownServerError
+    }
+}

@@ -1,0 +1,35 @@
+package import Coordination
+package import Model
+package import ShareState
+package import WireMessages
+
+/// Handles WriteShareGroupState (v0 and v1), with which a partition leader persists the delivery state of a share
+/// partition (KIP-932).
+///
+/// - v1: adds the number of records whose delivery is complete (KIP-1226).
+extension WriteShareGroupStateRequest: ShareStateRequest {
+    package static func ask(
+        _ mind: inout ShareStateShard, _ key: ShareStateKey, _ part: PartitionData,
+        _ ticket: Ticket, _ time: Timestamp
+    ) -> [ShareStateEffect] {
+        let batches = part.stateBatches.compactMap {
+            StoredBatch(
+                first: Offset($0.firstOffset), last: Offset($0.lastOffset),
+                deliveryState: $0.deliveryState, deliveryCount: $0.deliveryCount)
+        }
+        guard batches.count == part.stateBatches.count, part.startOffset >= -1 else {
+            return [.reply(ticket, .refused(.invalidRequest))]
+        }
+        let write = ShareStateWrite(
+            stateEpoch: part.stateEpoch, leaderEpoch: LeaderEpoch(part.leaderEpoch),
+            startOffset: Offset(part.startOffset),
+            deliveryCompleteCount: part.deliveryCompleteCount, batches: batches)
+        return mind.write(key, write, ticket, time: time)
+    }
+}
+
+extension WriteShareGroupStateRequest.WriteStateData: ShareStateTopic {}
+extension WriteShareGroupStateRequest.PartitionData: ShareStatePart {}
+extension WriteShareGroupStateResponse: ShareStateResponse {}
+extension WriteShareGroupStateResponse.WriteStateResult: ShareStateTopic {}
+extension WriteShareGroupStateResponse.PartitionResult: ShareStateResult {}

@@ -1,0 +1,33 @@
+package import Coordination
+package import Model
+package import ShareState
+package import WireMessages
+
+/// Handles ReadShareGroupStateSummary (v0 and v1), which returns the start offsets of share partitions for
+/// DescribeShareGroupOffsets (KIP-932).
+///
+/// - v1: returns the number of records whose delivery is complete (KIP-1226).
+extension ReadShareGroupStateSummaryRequest: ShareStateRequest {
+    package static func ask(
+        _ mind: inout ShareStateShard, _ key: ShareStateKey, _ part: PartitionData,
+        _ ticket: Ticket, _ time: Timestamp
+    ) -> [ShareStateEffect] {
+        mind.summarize(key, ticket)
+    }
+
+    package static func tell(
+        _ state: StoredShareState,
+        in result: inout ReadShareGroupStateSummaryResponse.PartitionResult
+    ) {
+        result.stateEpoch = state.stateEpoch
+        result.leaderEpoch = state.leaderEpoch.rawValue
+        result.startOffset = state.startOffset.rawValue
+        result.deliveryCompleteCount = state.deliveryCompleteCount
+    }
+}
+
+extension ReadShareGroupStateSummaryRequest.ReadStateSummaryData: ShareStateTopic {}
+extension ReadShareGroupStateSummaryRequest.PartitionData: ShareStatePart {}
+extension ReadShareGroupStateSummaryResponse: ShareStateResponse {}
+extension ReadShareGroupStateSummaryResponse.ReadStateSummaryResult: ShareStateTopic {}
+extension ReadShareGroupStateSummaryResponse.PartitionResult: ShareStateResult {}

@@ -1,0 +1,129 @@
+package import Coordination
+package import Model
+package import ShareState
+package import Wire
+
+/// The common interface of the five share state requests (KIP-932). Each lists one group's partitions by topic and
+/// returns one result per partition, so one code path handles them all.
+package protocol ShareStateRequest: RequestMessage where Response: ShareStateResponse {
+    associatedtype Topic: ShareStateTopic
+    var groupID: Identifier { get set }
+    var topics: [Topic] { get set }
+
+    /// True if the request is valid only for partitions that exist.
+    static var needsPartition: Bool { get }
+    /// Passes one partition of the request to the coordinator's state machine.
+    static func ask(
+        _ mind: inout ShareStateShard, _ key: ShareStateKey, _ part: Topic.Part, _ ticket: Ticket,
+        _ time: Timestamp
+    ) -> [ShareStateEffect]
+    /// Copies a partition's stored state into its result.
+    static func tell(_ state: StoredShareState, in result: inout Response.Topic.Part)
+}
+
+package protocol ShareStateResponse: ResponseMessage {
+    associatedtype Topic: ShareStateTopic where Topic.Part: ShareStateResult
+    var results: [Topic] { get set }
+}
+
+package protocol ShareStateTopic: Sendable {
+    associatedtype Part: ShareStatePart
+    var topicID: UUID { get set }
+    var partitions: [Part] { get set }
+    init()
+}
+
+package protocol ShareStatePart: Sendable {
+    var partition: Int32 { get set }
+    init()
+}
+
+package protocol ShareStateResult: ShareStatePart {
+    var errorCode: ErrorCode { get set }
+}
+
+extension ShareStateRequest {
+    package typealias Result = Response.Topic.Part
+
+    package static var needsPartition: Bool { true }
+
+    /// Does nothing by default, because most requests return no state.
+    package static func tell(_ state: StoredShareState, in result: inout Result) {}
+
+    /// The partitions of the request, in order.
+    var parts: [(key: ShareStateKey, part: Topic.Part)] {
+        topics.flatMap { topic in
+            topic.partitions.map {
+                let partition = PartitionKey(TopicID(topic.topicID), $0.partition)
+                return (ShareStateKey(groupID, partition), $0)
+            }
+        }
+    }
+
+    /// Creates a request from the given parts, for example a subset of another request.
+    init(_ group: Identifier, _ parts: [(key: ShareStateKey, part: Topic.Part)]) {
+        self.init()
+        groupID = group
+        topics = parts.map { ($0.key.partition.topicID.uuid, $0.part) }.byShareTopic()
+    }
+
+    /// Creates a request for `partitions`. `fill` sets each part's fields other than the partition index.
+    package init(
+        _ group: Identifier, about partitions: [PartitionKey],
+        _ fill: (PartitionKey, inout Topic.Part) -> Void = { _, _ in }
+    ) {
+        self.init(
+            group,
+            partitions.map { partition in
+                var part = Topic.Part()
+                part.partition = partition.partition
+                fill(partition, &part)
+                return (ShareStateKey(group, partition), part)
+            })
+    }
+
+    static func result(_ key: ShareStateKey, _ reply: ShareStateReply) -> Result {
+        var result = Result()
+        result.partition = key.partition.partition
+        switch reply {
+        case .done: break
+        case .state(let state): tell(state, in: &result)
+        case .refused(let error): result.errorCode = error
+        }
+        return result
+    }
+}
+
+extension ShareStateResponse {
+    /// - Parameter results: The partition results, each with its topic ID.
+    init(_ results: [(UUID, Topic.Part)]) {
+        self.init()
+        self.results = results.byShareTopic()
+    }
+
+    /// Creates a response in which every partition of `request` fails with `error`.
+    package init<Request: ShareStateRequest>(refusing request: Request, _ error: ErrorCode)
+    where Request.Response == Self {
+        self.init(
+            request.parts.map { key, _ in
+                (key.partition.topicID.uuid, Request.result(key, .refused(error)))
+            })
+    }
+}
+
+extension Array {
+    /// Groups consecutive elements that have the same topic ID.
+    fileprivate func byShareTopic<Topic: ShareStateTopic>() -> [Topic]
+    where Element == (UUID, Topic.Part) {
+        var topics: [Topic] = []
+        for (id, part) in self {
+            if topics.last?.topicID != id {
+                var topic = Topic()
+                topic.topicID = id
+                topics.append(topic)
+            }
+            topics[topics.count - 1].partitions.append(part)
+        }
+        return topics
+    }
+}

@@ -1,0 +1,85 @@
+internal import Bytes
+internal import Configuration
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Records
+package import Replicas
+internal import ServerCore
+package import WireMessages
+
+/// Appends commit and abort markers to local partitions, for WriteTxnMarkers requests and for local coordinators.
+package enum TransactionMarkerWriter {
+    package static let versions: ClosedRange<Int16> = 1...2
+
+    /// Appends the markers to the partitions that this broker leads, with acks=all.
+    package static func write(
+        _ request: WriteTxnMarkersRequest, by appender: RecordAppender,
+        _ finish: @escaping (WriteTxnMarkersResponse) -> Void
+    ) {
+        var parts: [ProducePart] = []
+        var refused: [(Int, ProduceOutcome)] = []
+        var count = 0
+        for marker in request.markers {
+            let end = TransactionEnd(marker)
+            for topic in marker.topics {
+                let id = appender.context.image.topicID(named: topic.name)
+                for partition in topic.partitionIndexes {
+                    defer { count += 1 }
+                    guard let id, marker.producerID >= 0, marker.producerEpoch >= 0 else {
+                        let error: ErrorCode =
+                            id == nil ? .unknownTopicOrPartition : .invalidProducerIdMapping
+                        refused.append((count, .failure(error)))
+                        continue
+                    }
+                    parts.append(
+                        ProducePart(
+                            index: count, key: PartitionKey(id, partition), records: .empty,
+                            end: end))
+                }
+            }
+        }
+        let operation = ProduceOperation(partCount: count) { outcomes in
+            finish(response(request, outcomes))
+        }
+        operation.finished(refused)
+        appender.produce(
+            parts, .all, version: versions.upperBound,
+            deadline: appender.context.loop.now + appender.context.brokerSettings.duration("request.timeout.ms"),
+            for: operation)
+    }
+
+    private static func response(
+        _ request: WriteTxnMarkersRequest, _ outcomes: [ProduceOutcome]
+    ) -> WriteTxnMarkersResponse {
+        var next = outcomes.makeIterator()
+        var response = WriteTxnMarkersResponse()
+        response.markers = request.markers.map { marker in
+            var result = WriteTxnMarkersResponse.WritableTxnMarkerResult()
+            result.producerID = marker.producerID
+            result.topics = marker.topics.map { topic in
+                var answered = WriteTxnMarkersResponse.WritableTxnMarkerTopicResult()
+                answered.name = topic.name
+                answered.partitions = topic.partitionIndexes.map { partition in
+                    var told = WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult()
+                    told.partitionIndex = partition
+                    told.errorCode = next.next()?.error ?? .unknownServerError
+                    return told
+                }
+                return answered
+            }
+            return result
+        }
+        return response
+    }
+}
+
+extension TransactionEnd {
+    fileprivate init(_ wire: WriteTxnMarkersRequest.WritableTxnMarker) {
+        self.init(
+            producerID: ProducerID(wire.producerID), producerEpoch: wire.producerEpoch,
+            hasOwnEpoch: wire.transactionVersion >= 2,
+            marker: EndTransactionMarker(
+                isCommit: wire.transactionResult, coordinatorEpoch: wire.coordinatorEpoch))
+    }
+}

@@ -1,0 +1,375 @@
+internal import Configuration
+package import Controller
+package import InternalRecords
+package import Metadata
+package import Model
+package import Ports
+package import ServerCore
+package import Telemetry
+
+/// The driver of the `Controller` state machine. It connects the state machine to the metadata log, the clock and the
+/// request handlers, like Kafka's `QuorumController`. Confined to the metadata loop.
+///
+/// The driver processes a request immediately, appends the resulting records, and holds the response until they are
+/// committed. A response without records waits until the state that it read is committed. When this node loses
+/// leadership, all waiting requests fail with NOT_CONTROLLER. Their changes survive only if the next leader has them.
+package final class ControllerDriver {
+    /// The default and maximum time that a response waits for a commit.
+    static let patience = Duration.seconds(30)
+    /// The most expired deadlines that the driver processes before it yields to other events on the loop.
+    static let roundsMax = 100
+    /// The backoff before the driver retries a deadline whose records could not be appended.
+    static let retryPause = Duration.milliseconds(50)
+
+    package let loop: any Loop
+    /// Spreads the admin requests of clients over turns, so that they do not delay the quorum and heartbeats.
+    package let turns: TurnScheduler
+    private let log: Log
+    private let metrics: ControllerMetrics
+    private let bootstrap: [MetadataRecord]
+    /// The metadata log. Must be set before the first event.
+    package weak var records: (any RecordLog)?
+    private var controller: Controller
+    /// The error of the last operation whose records failed the controller's validation and were not appended.
+    package private(set) var wrongDecision: ControllerError?
+    private var term: Term?
+    /// True if the last append to the metadata log failed, typically because the disk is full.
+    private var isUnwritable = false
+    /// The time at which this node became the quorum leader. Reset to nil once the controller is active.
+    private var electedAt: Instant?
+    /// Set if periodic no-op records are too rare to reveal that this controller was deposed. The quorum's own check
+    /// cannot replace them, because its timeout backs off (decision 0077).
+    package var confirmsLeadershipOnDemand = false
+    private var parked = ParkedAnswers()
+    private var deadlineTimer: (id: TimerID, at: Instant)?
+    private var parkedTimer: (id: TimerID, at: Instant)?
+
+    /// - Parameter bootstrap: The initial records of a new cluster's log, written when the storage was formatted.
+    package init(
+        _ settings: ControllerSettings, bootstrap: [MetadataRecord], loop: any Loop,
+        logging: Logging, metrics: Metrics, seed: UInt64
+    ) {
+        self.bootstrap = bootstrap
+        self.loop = loop
+        turns = TurnScheduler(on: loop)
+        log = logging.log("controller")
+        self.metrics = ControllerMetrics(metrics, loop: loop)
+        controller = Controller(settings, seed: seed)
+    }
+
+    /// True if an authorizer is configured, so that ACLs are enforced.
+    package var hasAuthorizer: Bool { controller.settings.broker.hasAuthorizer }
+
+    /// True if this node is the active controller.
+    package var isActive: Bool { controller.isActive }
+
+    /// The committed metadata image, for request handlers on the controller.
+    package var image: MetadataImage { controller.committedImage }
+}
+
+// MARK: - The quorum
+
+extension ControllerDriver {
+    /// Replaces the controller's state with the contents of a snapshot.
+    package func snapshotLoaded(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
+        controller.reset()
+        committed(records, endingAt: position)
+    }
+
+    /// Replays a committed batch and sends the responses that waited for it. `records` is empty for a control batch.
+    package func committed(_ records: [MetadataRecord], endingAt position: MetadataPosition) {
+        do throws(ReplayError) {
+            try controller.committed(records, endingAt: position)
+        } catch {
+            // Crash, because the controller's state would otherwise diverge from the log.
+            log.error(
+                "metadataReplayFailed", ["offset": position.lastOffset.rawValue, "cause": error])
+            preconditionFailure("metadata at \(position.lastOffset.rawValue): \(error)")
+        }
+        metrics.committed(records, controller)
+        for answer in parked.committed(through: position.lastOffset) { answer(nil) }
+    }
+
+    /// Handles a change of the quorum's leader or term. An active controller resigns.
+    package func leadershipChanged(to leader: BrokerID?, in term: Term) {
+        metrics.leadershipChanged(to: leader)
+        electedAt = leader == controller.settings.nodeID ? loop.now : nil
+        guard controller.isActive, term != self.term || leader != controller.settings.nodeID else {
+            return
+        }
+        resign(
+            because: leader.map { "node \($0.rawValue) leads the quorum in term \(term.rawValue)" }
+                ?? "this node no longer leads the quorum, and no new leader is known")
+    }
+
+    /// Activates the controller once this node leads the quorum and has replayed all records of earlier terms.
+    ///
+    /// - Parameter predecessor: How the previous leadership ended, if known.
+    package func leadershipActive(in term: Term, after predecessor: LeaderEnd? = nil) {
+        guard !controller.isActive else { return }
+        self.term = term
+        isUnwritable = false
+        let first = controller.becomeActive(term: term, now: loop.now, bootstrap: bootstrap)
+        log.info("controllerActive", ["term": term.rawValue, "firstRecords": first.count])
+        metrics.activityChanged(controller)
+        do throws(ControllerError) {
+            try append(first)
+        } catch {
+            resign(because: "the first records could not be written")
+            return
+        }
+        if let electedAt { controller.activationTook(loop.now - electedAt, now: loop.now) }
+        electedAt = nil
+        switch predecessor {
+        case .steppedDown(let instant): controller.predecessorResigned(at: instant)
+        case .lost(let leader):
+            log.info("predecessorLost", ["broker": leader.id.rawValue])
+            controller.predecessorLost(leader.id, since: leader.since, now: loop.now)
+        case nil: break
+        }
+        scheduleDeadline()
+    }
+
+    private func resign(because cause: String) {
+        log.info("controllerResigned", ["term": term?.rawValue ?? -1, "cause": cause])
+        controller.resign()
+        term = nil
+        metrics.activityChanged(controller)
+        if let deadlineTimer { loop.disarm(deadlineTimer.id) }
+        deadlineTimer = nil
+        for answer in parked.removeAll() { answer(Self.notController) }
+    }
+
+    static let notController = ControllerError(
+        .notController, "The active controller is another one")
+
+    /// Validates the records, appends them to the log and applies them to the controller's uncommitted state.
+    ///
+    /// - Throws: NOT_CONTROLLER if the append failed or leadership was lost during it.
+    private func append(_ list: [MetadataRecord]) throws(ControllerError) {
+        guard !list.isEmpty else { return }
+        let versions = controller.image.recordVersions
+        let decision = try checked(controller.atomic(list.map(versions.told)))
+        guard let term,
+            let last = records?.append(decision.records, versions: versions, in: term),
+            controller.isActive, self.term == term
+        else {
+            isUnwritable = true
+            throw Self.notController
+        }
+        isUnwritable = false
+        controller.accept(
+            decision,
+            endingAt: MetadataPosition(lastOffset: last, term: term, timestamp: loop.wallTime),
+            now: loop.now)
+    }
+
+    private func checked(_ list: [MetadataRecord]) throws(ControllerError) -> CheckedRecords {
+        do throws(ControllerError) {
+            return try controller.check(list)
+        } catch {
+            log.error("decisionRefused", ["records": list.count, "cause": error.message ?? ""])
+            metrics.decisionRefused()
+            wrongDecision = error
+            throw error
+        }
+    }
+}
+
+// MARK: - Requests
+
+extension ControllerDriver {
+    package typealias Decision<Value: Sendable> =
+        (inout Controller, Instant) throws(ControllerError) -> ControllerResult<Value>
+
+    /// Runs a controller operation and calls `completion` once its records are committed.
+    ///
+    /// - Parameters:
+    ///   - patience: How long to wait for the commit.
+    ///   - late: Builds the response after a timeout from the operation's response and the error. If nil, a timeout
+    ///     fails the whole request.
+    package func decide<Value>(
+        patience: Duration = patience, late: ((Value, ControllerError) -> Value)? = nil,
+        _ decision: Decision<Value>,
+        completion: @escaping (Result<Value, ControllerError>) -> Void
+    ) {
+        guard controller.isActive else {
+            completion(.failure(Self.notController))
+            return
+        }
+        guard !parked.isFull else {
+            completion(.failure(ControllerError(.requestTimedOut, "The controller is overloaded")))
+            return
+        }
+        let began = loop.now
+        metrics.operationBegan()
+        do throws(ControllerError) {
+            let result = try decision(&controller, began)
+            try MetadataWriteLimit.check(result.records, in: controller.image.recordVersions)
+            try append(result.records)
+            metrics.decided(result.records, controller)
+            scheduleDeadline()
+            let response = result.response
+            complete(after: patience) { error in
+                guard let error else { return completion(.success(response)) }
+                guard let late, error.code == .requestTimedOut else {
+                    return completion(.failure(error))
+                }
+                completion(.success(late(response, error)))
+            }
+        } catch {
+            completion(.failure(error))
+        }
+    }
+
+    /// Handles a broker heartbeat. The broker's session is suspended while the response waits for a commit.
+    package func heartbeat(
+        _ beat: BrokerHeartbeat,
+        completion: @escaping (Result<BrokerHeartbeatReply, ControllerError>) -> Void
+    ) {
+        let needsNoOp =
+            confirmsLeadershipOnDemand && controller.lastPendingOffset == nil
+            && records?.isFollowed != true
+        var isComplete = false
+        var isDelayed = false
+        decide { controller, now throws(ControllerError) in
+            let result = try controller.heartbeat(beat, now: now)
+            guard needsNoOp, result.records.isEmpty else { return result }
+            return ControllerResult([.noOp(NoOpRecord())], result.response)
+        } completion: { [weak self] outcome in
+            isComplete = true
+            if isDelayed, let self {
+                self.controller.delayedHeartbeatResponseSent(to: beat.broker, now: self.loop.now)
+                self.scheduleDeadline()
+            }
+            completion(outcome)
+        }
+        guard !isComplete else { return }
+        isDelayed = true
+        controller.heartbeatResponseDelayed(to: beat.broker)
+    }
+
+    /// The offset that the next appended record will get.
+    package var nextOffset: Offset { records?.logEndOffset ?? .zero }
+
+    /// The quorum's voters and `kraft.version`. Empty while no metadata log is attached.
+    package var quorumMembership: QuorumMembership {
+        records?.quorumMembership ?? QuorumMembership(kraftVersion: 0, voters: [])
+    }
+
+    /// Upgrades `kraft.version` to `level` and calls `completion` once the change is committed.
+    package func raiseKRaftVersion(
+        to level: Int16, patience: Duration, completion: @escaping (ControllerError?) -> Void
+    ) {
+        guard controller.isActive, let records else { return completion(Self.notController) }
+        guard !parked.isFull else {
+            return completion(
+                ControllerError(.requestTimedOut, "The controller is overloaded"))
+        }
+        switch records.raiseKRaftVersion(to: level) {
+        case .failure(let error): completion(error)
+        case .success(let offset): park(until: offset, patience: patience, completion)
+        }
+    }
+
+    private func complete(
+        after patience: Duration, _ answer: @escaping (ControllerError?) -> Void
+    ) {
+        guard let offset = controller.lastPendingOffset else {
+            // A deposed controller normally finds out when its no-op record fails to commit. If it cannot write one, it
+            // must reject heartbeats, or its responses would keep extending broker leases (decision 0010).
+            let mayBeDeposed = isUnwritable && records?.isFollowed != true
+            answer(mayBeDeposed ? Self.notController : nil)
+            return
+        }
+        park(until: offset, patience: patience, answer)
+    }
+
+    private func park(
+        until offset: Offset, patience: Duration, _ answer: @escaping (ControllerError?) -> Void
+    ) {
+        let deadline = loop.now + min(patience, Self.patience)
+        parked.park(until: offset, deadline: deadline, answer)
+        scheduleExpiry(at: deadline)
+    }
+
+    private func scheduleExpiry(at deadline: Instant) {
+        if let parkedTimer {
+            guard deadline < parkedTimer.at else { return }
+            loop.disarm(parkedTimer.id)
+        }
+        let id = loop.arm(at: deadline) { [weak self] in self?.expire() }
+        parkedTimer = (id, deadline)
+    }
+
+    private func expire() {
+        parkedTimer = nil
+        for answer in parked.expired(at: loop.now) {
+            metrics.operationTimedOut()
+            answer(ControllerError(.requestTimedOut, "The quorum has not committed it in time"))
+        }
+        if let next = parked.nextDeadline { scheduleExpiry(at: next) }
+    }
+}
+
+// MARK: - Time
+
+extension ControllerDriver {
+    /// Handles the loss of the connection that carried the broker's last heartbeat.
+    ///
+    /// - Parameter wasClosed: True if the broker's side closed the connection gracefully.
+    package func connectionLost(by broker: BrokerID, wasClosed: Bool) {
+        guard controller.isActive else { return }
+        log.info(
+            "heartbeatConnectionLost", ["broker": broker.rawValue, "wasClosed": "\(wasClosed)"])
+        controller.connectionLost(by: broker, wasClosed: wasClosed, now: loop.now)
+        scheduleDeadline()
+    }
+
+    /// Arms the timer for the controller's next deadline. Heartbeats usually postpone that deadline, so an earlier
+    /// timer stays armed and is rescheduled when it fires.
+    private func scheduleDeadline() {
+        guard let next = controller.nextDeadline else { return }
+        if let deadlineTimer {
+            guard next < deadlineTimer.at else { return }
+            loop.disarm(deadlineTimer.id)
+        }
+        arm(at: next)
+    }
+
+    private func arm(at next: Instant) {
+        let id = loop.arm(at: next) { [weak self] in self?.deadlineReached() }
+        deadlineTimer = (id, next)
+    }
+
+    private func deadlineReached() {
+        deadlineTimer = nil
+        for _ in 0..<Self.roundsMax {
+            guard let due = controller.nextDeadline, due <= loop.now else { break }
+            let result = controller.deadlineReached(now: loop.now, date: loop.wallTime)
+            do throws(ControllerError) {
+                try append(result.records)
+            } catch {
+                guard controller.isActive else { return }
+                arm(at: loop.now + Self.retryPause)
+                return
+            }
+            metrics.decided(result.records, controller)
+            report(result.response)
+        }
+        scheduleDeadline()
+    }
+
+    private func report(_ occasion: Controller.Occasion) {
+        switch occasion {
+        case .nothing, .noOp: break
+        case .fenced(let broker):
+            metrics.heartbeatTimedOut()
+            log.warn("brokerFenced", ["broker": broker.rawValue, "cause": "silence"])
+        case .balanced(let elections): log.info("leadersBalanced", ["elections": elections])
+        case .electedUncleanly(let elections):
+            log.warn("uncleanElections", ["elections": elections])
+        case .tokensExpired(let count): log.info("tokensExpired", ["count": count])
+        }
+    }
+}

@@ -1,0 +1,292 @@
+internal import Bytes
+internal import Configuration
+package import InternalRecords
+package import LogStorage
+internal import Metadata
+internal import Model
+package import Ports
+internal import Raft
+package import ServerCore
+
+/// An error in opening or reading the metadata directory.
+package enum MetadataStoreError: Error, CustomStringConvertible {
+    case log(LogError)
+    case damaged(path: String, cause: String)
+    case tooNew(path: String, newness: String)
+    /// The log of the only controller is corrupt in the middle.
+    case hole(LogHole)
+
+    package var description: String {
+        switch self {
+        case .log(let error): error.description
+        case .damaged(let path, let cause):
+            "\(path) is damaged: \(cause). If the other controllers are whole, move the directory away, "
+                + "format this node anew and let it copy the metadata from them"
+        case .hole(let hole):
+            "\(LogError.hole(hole)). No other controller has them: put back a copy of the directory. To lose them, "
+                + "cut the file there (truncate -s \(hole.position) \(hole.path))"
+                + (hole.newerSegments > 0 ? " and remove the newer .log files beside it" : "")
+        case .tooNew(let path, let newness):
+            "\(path) was written by newer software: \(newness). Start this node with that software"
+        }
+    }
+}
+
+/// The files of `__cluster_metadata-0`: the log, the `quorum-state` file and the snapshots.
+package final class MetadataStore {
+    let fileSystem: any FileSystem
+    /// The log directory that contains the metadata log.
+    package let logDirectory: String
+    package let log: PartitionLog
+    /// The snapshots and the `quorum-state` file. Safe to use from any thread.
+    let files: LogStorage.SnapshotStore
+    package let forgotten: ForgottenMark
+    /// The disk space reserved for the metadata log.
+    package var reserve: DiskReserve?
+    /// A snapshot that is being received.
+    private var download: SnapshotWriter?
+    /// The size in bytes that the last failed download reached. A retry starts only if that much space is free.
+    var roomWanted: Int64 = 0
+
+    package var directory: String { files.directory }
+
+    init(
+        directory logDirectory: String, segments: LogConfiguration = .metadata,
+        fileSystem: any FileSystem, now: Timestamp
+    ) throws(MetadataStoreError) {
+        self.fileSystem = fileSystem
+        self.logDirectory = logDirectory
+        files = LogStorage.SnapshotStore(in: logDirectory, on: fileSystem)
+        forgotten = ForgottenMark(in: logDirectory, on: fileSystem)
+        do throws(LogError) {
+            log = try PartitionLog.open(
+                .metadata, topicID: .metadata, in: files.directory, configuration: segments,
+                on: fileSystem, now: now)
+            // Flush the recovered log, because elections must be based on durable data.
+            try log.flush()
+            try files.sweep()
+        } catch {
+            throw .log(error)
+        }
+    }
+
+    /// Returns the bootstrap records that formatting stored for the first leader of a new cluster. Without a bootstrap
+    /// file, the cluster starts at the newest `metadata.version`.
+    package static func bootstrapRecords(
+        in logDirectory: String, on fileSystem: any FileSystem
+    ) throws(MetadataStoreError) -> [MetadataRecord] {
+        let found: SharedBytes?
+        do throws(LogError) {
+            found = try LogStorage.SnapshotStore.readBootstrap(in: logDirectory, on: fileSystem)
+        } catch {
+            throw .log(error)
+        }
+        guard let found else {
+            var level = FeatureLevelRecord()
+            level.name = FeatureName.metadataVersion
+            level.featureLevel = MetadataVersion.newest.level
+            return [.featureLevel(level)]
+        }
+        let records: [MetadataRecord]
+        do throws(MetadataBatchError) {
+            let none = OffsetAndEpoch(offset: .zero, epoch: .zero)
+            records = try MetadataSnapshot(found, id: none, needsFooter: false).records
+        } catch {
+            throw .damaged(
+                path: "\(logDirectory)/\(LogStorage.SnapshotStore.bootstrapName)", cause: "\(error)"
+            )
+        }
+        if let newness = FormatCheck.newness(of: records) {
+            throw .tooNew(path: logDirectory, newness: newness)
+        }
+        return records
+    }
+
+    /// Runs `write`, using the reserved space if the disk is full.
+    func backed<Result>(_ write: () throws(LogError) -> Result) throws(LogError) -> Result {
+        guard let reserve else { return try write() }
+        return try reserve.backing(write)
+    }
+
+    /// Reads the last persisted term and vote from `quorum-state`.
+    func storedElection() throws(MetadataStoreError) -> ElectionState {
+        let found: SharedBytes?
+        do throws(LogError) {
+            found = try files.readQuorumState()
+        } catch {
+            throw .log(error)
+        }
+        guard let found else { return .initial }
+        let path = "\(directory)/quorum-state"
+        guard let text = found.utf8 else { throw .damaged(path: path, cause: "it is no text") }
+        do throws(ElectionState.FileError) {
+            return try ElectionState(decoding: text)
+        } catch {
+            throw .damaged(path: path, cause: "\(error)")
+        }
+    }
+}
+
+// MARK: - Snapshots
+
+extension MetadataStore {
+    /// Ids of the snapshots on disk, oldest first.
+    func snapshots() throws(MetadataStoreError) -> [OffsetAndEpoch] {
+        do throws(LogError) {
+            return try files.list()
+        } catch {
+            throw .log(error)
+        }
+    }
+
+    /// Returns the size of a snapshot file in bytes.
+    func size(of id: OffsetAndEpoch) throws(MetadataStoreError) -> Int64 {
+        do throws(LogError) {
+            let reader = try Self.reader(of: id, in: files)
+            defer { reader.file.close() }
+            return reader.size
+        } catch {
+            throw .log(error)
+        }
+    }
+
+    func load(_ id: OffsetAndEpoch) throws(MetadataStoreError) -> MetadataSnapshot {
+        try Self.load(id, from: files)
+    }
+
+    static func load(
+        _ id: OffsetAndEpoch, from files: LogStorage.SnapshotStore
+    ) throws(MetadataStoreError) -> MetadataSnapshot {
+        let bytes: SharedBytes
+        do throws(LogError) {
+            let reader = try reader(of: id, in: files)
+            defer { reader.file.close() }
+            bytes = try reader.read(at: 0, count: Int(reader.size))
+        } catch {
+            throw .log(error)
+        }
+        do throws(MetadataBatchError) {
+            return try MetadataSnapshot(bytes, id: id)
+        } catch {
+            throw .damaged(path: files.path(id), cause: "\(error)")
+        }
+    }
+
+    /// Opens a snapshot that is expected to exist. Throws if it is missing.
+    static func reader(
+        of id: OffsetAndEpoch, in files: LogStorage.SnapshotStore
+    ) throws(LogError) -> SnapshotReader {
+        guard let reader = try files.open(id) else {
+            throw .file(
+                FileError(
+                    .notFound, operation: "open", path: files.path(id), reason: "it was removed"))
+        }
+        return reader
+    }
+
+    /// Writes a snapshot durably and returns its size. Blocks on disk I/O, so it must run on the flusher thread.
+    static func write(
+        _ snapshot: MetadataSnapshot, to files: LogStorage.SnapshotStore
+    ) throws(LogError) -> Int64 {
+        var writer = try files.create(snapshot.id)
+        do throws(LogError) {
+            for batch in snapshot.batches() { try writer.append(batch) }
+            try writer.freeze()
+        } catch {
+            // Delete the partial file, because the next attempt uses a different name.
+            try writer.discard()
+            throw error
+        }
+        return writer.size
+    }
+}
+
+// MARK: - Snapshot downloads
+
+extension MetadataStore {
+    func beginDownload(_ id: OffsetAndEpoch) throws(LogError) {
+        try abandonDownload()
+        try checkRoom()
+        let files = files
+        download = try backed { () throws(LogError) in try files.create(id) }
+    }
+
+    func writeDownload(_ bytes: SharedBytes, at position: Int64) throws(LogError) {
+        precondition(position == download?.size, "the mind asks for one slice after the other")
+        roomWanted = position + Int64(bytes.count)
+        _ = try backed { () throws(LogError) in try download?.append(bytes) }
+    }
+
+    private func checkRoom() throws(LogError) {
+        guard roomWanted > 0 else { return }
+        do throws(FileError) {
+            let free = try fileSystem.freeBytes(at: logDirectory)
+            guard free < roomWanted else { return }
+            throw FileError(
+                .noSpace, operation: "write", path: directory,
+                reason: "\(free) bytes are free, and \(roomWanted) wanted for a snapshot")
+        } catch {
+            throw .file(error)
+        }
+    }
+
+    /// True while a download is in progress. A download may have been abandoned because the disk was full.
+    var isDownloading: Bool { download != nil }
+
+    func abandonDownload() throws(LogError) {
+        defer { download = nil }
+        try download?.discard()
+    }
+
+    /// Ends a completed download and returns its writer.
+    func finishDownload() -> SnapshotWriter {
+        guard let received = download else { preconditionFailure("what is installed was received") }
+        download = nil
+        return received
+    }
+
+    /// Validates a downloaded snapshot and makes it durable under its final name, or deletes it if it is invalid.
+    /// Blocks on disk I/O, so it must run on the flusher thread.
+    static func adopt(
+        _ received: SnapshotWriter, from files: LogStorage.SnapshotStore
+    ) throws(MetadataStoreError) -> MetadataSnapshot {
+        do throws(LogError) {
+            let bytes = try received.contents()
+            let snapshot: MetadataSnapshot
+            do throws(MetadataBatchError) {
+                snapshot = try MetadataSnapshot(bytes, id: received.id)
+            } catch {
+                try received.discard()
+                throw LogError.corruptFile(path: files.path(received.id), reason: "\(error)")
+            }
+            do throws(LogError) {
+                try received.freeze()
+            } catch {
+                try received.discard()
+                throw error
+            }
+            return snapshot
+        } catch .corruptFile(let path, let reason) {
+            throw .damaged(path: path, cause: reason)
+        } catch {
+            throw .log(error)
+        }
+    }
+}
+
+extension LogConfiguration {
+    /// The configuration of the metadata log. Time-based retention is off, because snapshots determine what is deleted.
+    static var metadata: LogConfiguration {
+        var configuration = LogConfiguration()
+        configuration.tracksProducers = false
+        configuration.retentionAge = nil
+        return configuration
+    }
+
+    static func metadata(_ node: NodeConfiguration) -> LogConfiguration {
+        var configuration = metadata
+        configuration.segmentBytes = node.metadataSegmentBytes
+        configuration.segmentAge = node.settings.duration("metadata.log.segment.ms")
+        return configuration
+    }
+}

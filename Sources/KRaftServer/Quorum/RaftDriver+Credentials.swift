@@ -1,0 +1,53 @@
+package import InternalRecords
+internal import LogStorage
+internal import Metadata
+internal import Model
+internal import Records
+package import ServerCore
+
+extension RaftDriver {
+    /// Returns the SCRAM credentials in the local metadata snapshot and log, including uncommitted records.
+    ///
+    /// Nodes authenticate each other with these credentials until committed metadata is available, because the quorum
+    /// could not form otherwise. In a new cluster they come from the `bootstrap` records that formatting wrote.
+    package func storedCredentials(
+        _ bootstrap: [MetadataRecord]
+    ) throws(MetadataStoreError) -> ScramCredentials {
+        var image = MetadataImage()
+        do throws(MetadataBatchError) {
+            try Self.apply(bootstrap, to: &image)
+            if let snapshot = loadedAtStart {
+                image = MetadataImage()
+                try Self.apply(snapshot.records, to: &image)
+            }
+            var next = max(loadedAtStart?.id.offset ?? .zero, store.log.logStartOffset)
+            while next < store.log.logEndOffset {
+                let batches = try Self.read(store, from: next, upTo: store.log.logEndOffset)
+                guard batches.last.map({ $0.header.nextOffset > next }) == true else {
+                    throw MetadataBatchError.malformed(next)
+                }
+                for batch in batches {
+                    if batch.header.baseOffset >= next {
+                        try Self.apply(try MetadataBatches.decode(batch).records, to: &image)
+                    }
+                    next = max(next, batch.header.nextOffset)
+                }
+            }
+        } catch {
+            throw .damaged(path: store.directory, cause: "\(error)")
+        }
+        return image.scramCredentials
+    }
+
+    private static func apply(
+        _ records: [MetadataRecord], to image: inout MetadataImage
+    ) throws(MetadataBatchError) {
+        for record in records where record.changesCredentials {
+            do throws(ReplayError) {
+                _ = try image.apply(record)
+            } catch {
+                preconditionFailure("a credential follows on any other: \(error)")
+            }
+        }
+    }
+}

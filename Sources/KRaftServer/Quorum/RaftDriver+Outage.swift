@@ -1,0 +1,56 @@
+internal import Model
+internal import Ports
+internal import Raft
+internal import ServerCore
+internal import Telemetry
+
+/// Logging of elections and of a lost quorum (`QuorumOutage`).
+extension RaftDriver {
+    /// Starts an outage unless one is in progress. It lasts until `leaderConfirmed`.
+    func beginOutage() {
+        guard outage == nil else { return }
+        outage = QuorumOutage(since: loop.now)
+        scheduleOutageReport(after: QuorumOutage.reportDelay)
+    }
+
+    /// Returns the log level for a step of an election: info for its first occurrence in an outage, then debug.
+    func logLevel(of transition: String) -> LogLevel {
+        outage?.isFirst(transition) == false ? .debug : .info
+    }
+
+    /// Records a response from another node. Only a leader responds to Fetch without an error.
+    func trackResponse(_ response: Raft.Response, from peer: Raft.Peer) {
+        guard outage != nil else { return }
+        if case .replica(let id) = peer { outage?.responding.insert(id) }
+        if case .fetch = response, response.error == .none { leaderConfirmed() }
+    }
+
+    /// Ends the outage: this node has fetched from a leader, or has committed a record as the leader.
+    func leaderConfirmed() {
+        guard let ended = outage else { return }
+        outage = nil
+        if let outageTimer { loop.disarm(outageTimer) }
+        outageTimer = nil
+        if ended.isReported { node.log.info("quorumAvailable", ["after": loop.now - ended.since]) }
+    }
+
+    private func scheduleOutageReport(after delay: Duration) {
+        outageTimer = loop.arm(at: loop.now + delay) { [weak self] in self?.reportOutage() }
+    }
+
+    private func reportOutage() {
+        outageTimer = nil
+        guard let current = outage, !isStopped else { return }
+        let diagnosis = current.diagnosis(
+            voters: raft.voters.voters.map(\.key.id), own: raft.configuration.id)
+        node.log.warn(
+            "quorumUnavailable",
+            [
+                "duration": loop.now - current.since, "cause": trouble ?? diagnosis.cause,
+                "remedy": diagnosis.remedy,
+            ])
+        outage?.isReported = true
+        outage?.responding = []
+        scheduleOutageReport(after: QuorumOutage.reportInterval)
+    }
+}

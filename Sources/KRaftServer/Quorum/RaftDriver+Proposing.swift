@@ -1,0 +1,92 @@
+internal import Bytes
+internal import InternalRecords
+internal import LogStorage
+internal import Metadata
+package import Model
+internal import Ports
+internal import Raft
+internal import Records
+internal import Wire
+
+/// Appends by the controller, whose records are encoded as batches of the metadata log.
+extension RaftDriver {
+    /// The reason why records were not appended.
+    enum ProposeError: Error {
+        case notLeader
+        case overloaded
+        case unencodable(EncodeError)
+        case log(LogError)
+    }
+
+    /// Appends records as the leader of `term` and returns the offset of the last one. The listener receives them
+    /// through `committed` once a majority has replicated them.
+    ///
+    /// - Parameter versions: The record versions that every node of the cluster can read.
+    func propose(
+        _ records: [MetadataRecord], versions: RecordVersions = .newest, in term: Term
+    ) throws(ProposeError) -> Offset {
+        guard !isSuspended, !isStopped, raft.isLeader, raft.term == term else { throw .notLeader }
+        precondition(!isRunning, "the application is called only when nothing is left to perform")
+        precondition(!records.isEmpty, "an append brings something")
+        let batches: [SharedBytes]
+        do throws(EncodeError) {
+            batches = try MetadataBatches.encode(
+                records, in: versions, from: store.log.logEndOffset, term: term,
+                timestamp: loop.wallTime)
+        } catch {
+            throw .unencodable(error)
+        }
+        do throws(LogError) {
+            let run = try write(batches)
+            handleFirst { raft, now, effects in raft.appended(run, now: now, &effects) }
+            return run.end - 1
+        } catch {
+            // A full disk is not fatal. The log is unchanged, and the caller may retry.
+            if !error.isNoSpace { fail("\(error)") }
+            throw .log(error)
+        }
+    }
+
+    /// Appends encoded batches to the log.
+    func write(_ batches: [SharedBytes]) throws(LogError) -> AppendedRun {
+        var views: [RecordBatchView] = []
+        let end = store.log.logEndOffset
+        for bytes in batches {
+            do throws(LogError) {
+                try appendWhole(bytes)
+            } catch {
+                if error.isNoSpace, store.log.logEndOffset > end {
+                    try store.log.truncate(to: end, now: loop.wallTime)
+                }
+                throw error
+            }
+            do throws(RecordBatchError) {
+                views.append(try RecordBatchView(bytes))
+            } catch {
+                throw .corruptBatch(error)
+            }
+        }
+        do throws(MetadataBatchError) {
+            guard let run = try MetadataBatches.run(of: views) else {
+                preconditionFailure("an append brings something")
+            }
+            return run
+        } catch {
+            preconditionFailure("batches made here can be read: \(error)")
+        }
+    }
+
+    /// Offset that the next record gets.
+    package var logEndOffset: Offset { store.log.logEndOffset }
+}
+
+extension RaftDriver.ProposeError: CustomStringConvertible {
+    var description: String {
+        switch self {
+        case .notLeader: "this node is not the quorum leader"
+        case .overloaded: "too many records are uncommitted"
+        case .unencodable(let error): "a record cannot be encoded: \(error)"
+        case .log(let error): error.description
+        }
+    }
+}

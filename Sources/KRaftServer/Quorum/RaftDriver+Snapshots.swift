@@ -1,0 +1,155 @@
+internal import Bytes
+internal import InternalRecords
+internal import LogStorage
+package import Metadata
+package import Model
+internal import Ports
+internal import Raft
+internal import ServerCore
+internal import Telemetry
+
+/// Local snapshots (KIP-630). The flusher thread writes the image. The driver then notifies the Raft state machine and
+/// deletes obsolete snapshots and log segments.
+extension RaftDriver: SnapshotStore {
+    package var newestSnapshotEnd: Offset { raft.log.latestSnapshot?.id.offset ?? .zero }
+
+    package func committedBytes(from offset: Offset) -> Int64 {
+        do throws(LogError) {
+            return try store.log.bytes(from: offset, upTo: toldEnd)
+        } catch {
+            fail("\(error)")
+            return 0
+        }
+    }
+
+    package func writeSnapshot(of image: MetadataImage, completion: @escaping (Bool) -> Void) {
+        writeSnapshot(at: image.position, completion: completion) { image.snapshot() }
+    }
+
+    /// The result of writing a snapshot, passed back from the flusher thread.
+    private struct Written: Sendable {
+        let file: LogShape.Snapshot
+        /// All snapshots on disk, oldest first, including the new one.
+        let all: [SnapshotRetention.Snapshot]
+    }
+
+    /// Writes a snapshot of the state up to `position`, which must be the end of a batch delivered to the listener.
+    ///
+    /// - Parameter records: Returns the snapshot's records. Called on the flusher thread.
+    func writeSnapshot(
+        at position: MetadataPosition, completion: @escaping (Bool) -> Void,
+        of records: @escaping @Sendable () -> [MetadataRecord]
+    ) {
+        let id = OffsetAndEpoch(
+            offset: position.lastOffset.next, epoch: LeaderEpoch(position.term.rawValue))
+        precondition(id.offset <= toldEnd, "a snapshot holds what was told")
+        let membership = raft.log.voters.membership(before: id.offset)
+        let known = raft.log.snapshots
+        let files = store.files
+        let bound = LoopBound((driver: self, done: completion), on: loop)
+        flusher.perform {
+            let outcome: Result<Written, LogError>
+            do throws(LogError) {
+                let snapshot = MetadataSnapshot(
+                    id: id, records: records(), membership: membership,
+                    timestamp: position.timestamp)
+                let file = LogShape.Snapshot(
+                    id: id, bytes: try MetadataStore.write(snapshot, to: files))
+                let all = (known + [file]).map { Self.aged($0, in: files) }
+                outcome = .success(Written(file: file, all: all))
+            } catch {
+                outcome = .failure(error)
+            }
+            bound.post { $0.driver.snapshotWritten(outcome, $0.done) }
+        }
+    }
+
+    /// Reads a snapshot's timestamp for retention. An unreadable one counts as expired, which is safe because a newer
+    /// snapshot exists.
+    private static func aged(
+        _ snapshot: LogShape.Snapshot, in files: LogStorage.SnapshotStore
+    ) -> SnapshotRetention.Snapshot {
+        var written: Timestamp?
+        do throws(LogError) {
+            if let reader = try files.open(snapshot.id) {
+                defer { reader.file.close() }
+                let start = try reader.read(at: 0, count: MetadataSnapshot.headerBytesMax)
+                do throws(MetadataBatchError) {
+                    written = try MetadataSnapshot.timestamp(in: start)
+                } catch {
+                    written = nil
+                }
+            }
+        } catch {
+            written = nil
+        }
+        return SnapshotRetention.Snapshot(
+            id: snapshot.id, bytes: snapshot.bytes, timestamp: written ?? Timestamp(0))
+    }
+
+    private func snapshotWritten(_ outcome: Result<Written, LogError>, _ done: (Bool) -> Void) {
+        guard !isStopped else { return }
+        switch outcome {
+        case .failure(let error):
+            // This is not fatal. The log still has all records, and the snapshot is retried.
+            node.log.error("snapshotNotWritten", ["directory": store.directory, "cause": error])
+            done(false)
+        case .success(let written):
+            let file = written.file
+            node.log.info(
+                "snapshotWritten", ["offset": file.id.offset.rawValue, "bytes": file.bytes])
+            handle { raft, _, _ in
+                // A newer snapshot from the leader may have been installed in the meantime.
+                if file.id.offset >= raft.log.start { raft.snapshotCreated(file) }
+            }
+            clean(written.all)
+            done(true)
+        }
+    }
+
+    // MARK: Cleaning
+
+    private func clean(_ snapshots: [SnapshotRetention.Snapshot]) {
+        let count = retention.removable(of: snapshots, now: loop.wallTime) { index in
+            committedBytes(from: snapshots[index].id.offset)
+        }
+        guard count > 0 else { return }
+        let oldest = snapshots[count].id
+        handle { [weak self] raft, _, _ in
+            guard raft.log.snapshots.contains(where: { $0.id == oldest }) else { return }
+            // Do not advance the log start beyond the durable end, because those records must still be flushed.
+            guard oldest.offset > raft.log.start, oldest.offset <= raft.log.durableEnd else {
+                return
+            }
+            guard self?.cutLog(below: oldest) == true else { return }
+            raft.logStartAdvanced(to: oldest.offset, oldest: oldest)
+        }
+    }
+
+    /// Deletes the log segments and the snapshots that precede `oldest`.
+    private func cutLog(below oldest: OffsetAndEpoch) -> Bool {
+        var removal: SegmentRemoval?
+        do throws(LogError) {
+            _ = try store.log.advanceLogStart(to: oldest.offset)
+            removal = try store.log.deleteSegmentsBelowStart()
+        } catch {
+            fail("\(error)")
+            return false
+        }
+        let (segments, files, fileSystem, log) = (removal, store.files, store.fileSystem, node.log)
+        flusher.perform {
+            do throws(LogError) {
+                try files.removeAll(before: oldest)
+                do throws(FileError) {
+                    try segments?.perform(on: fileSystem)
+                } catch {
+                    throw LogError.file(error)
+                }
+            } catch {
+                // The files are found again at the next startup. Until then they only use disk space.
+                log.warn("oldMetadataNotRemoved", ["cause": error])
+            }
+        }
+        return true
+    }
+}

@@ -1,0 +1,314 @@
+internal import Bytes
+internal import Configuration
+internal import InternalRecords
+internal import LogStorage
+internal import Metadata
+package import Model
+package import Ports
+package import Raft
+internal import Records
+package import ServerCore
+internal import Telemetry
+internal import Wire
+
+/// The driver of the `Raft` state machine, which executes its disk, network and timer effects. Together they correspond
+/// to Kafka's `KafkaRaftClient`. Confined to the metadata loop.
+///
+/// The state machine requires that its effects complete in order, and that it receives no event while an effect is
+/// pending. The driver therefore queues both. While `quorum-state` is being written, up to `eventsMax` events wait, and
+/// further requests are rejected.
+///
+/// Appends are written immediately and synced in groups. One sync runs at a time and starts at the end of a loop
+/// iteration. Everything written during a sync shares the next one.
+package final class RaftDriver {
+    /// The most events that can be queued. Further requests fail with BROKER_NOT_AVAILABLE.
+    static let eventsMax = 10_000
+
+    package typealias Event = (inout Raft, Instant, inout [Raft.Effect]) -> Void
+
+    let node: Node
+    let loop: any Loop
+    package let store: MetadataStore
+    package let flusher: any Flusher
+    package var raft: Raft
+    package weak var listener: (any QuorumListener)?
+    /// Called with a message when the metadata directory has failed and the node must stop.
+    package var failed: ((String) -> Void)?
+
+    private var effects: [Raft.Effect] = []
+    private var effectsDone = 0
+    private var urgent: [Event] = []
+    private var events: [Event] = []
+    /// True while an effect runs on another thread. Its completion calls `resume`.
+    private(set) var isSuspended = false
+    private(set) var isRunning = false
+    private var timer: (id: TimerID, at: Instant)?
+    /// The time of the last event passed to the state machine, which handled all deadlines up to then.
+    private var toldAt = Instant.zero
+    private var isSyncing = false
+    private var isSyncArmed = false
+    private(set) var isStopped = false
+    private var isTelling = false
+
+    var peers: [Raft.Peer: PeerConnection] = [:]
+    var leaderContact = LeaderContact()
+    /// Present while this node has no working quorum leader.
+    var outage: QuorumOutage?
+    var outageTimer: TimerID?
+    /// The peers that reported a different cluster ID, each with a message for operators.
+    var strangers: [Raft.Peer: String] = [:]
+    var replies: [Raft.RequestToken: (Raft.Response, SharedBytes) -> Void] = [:]
+    private var nextToken: UInt64 = 0
+
+    /// The offset below which all records have been delivered to the listener.
+    private(set) var toldEnd: Offset = .zero
+    private var activeTerm: Term?
+    /// The retention policy for snapshots.
+    var retention: SnapshotRetention
+    private var handedOver: (() -> Void)?
+    let metrics: QuorumMetrics
+
+    package init(
+        node: Node, store: MetadataStore, flusher: any Flusher, configuration: Raft.Configuration,
+        seed: UInt64
+    ) throws(MetadataStoreError) {
+        self.node = node
+        self.store = store
+        self.flusher = flusher
+        loop = node.world.metadataLoop
+        metrics = QuorumMetrics(node.metrics)
+        let settings = node.configuration.settings
+        let bytesMax = settings.int("metadata.max.retention.bytes")
+        retention = SnapshotRetention(
+            bytesMax: bytesMax < 0 ? nil : Int64(bytesMax),
+            age: settings.limit("metadata.max.retention.ms"))
+        let found = try Self.open(store, configuration.staticVoters)
+        raft = Raft(
+            configuration: configuration, stored: try store.storedElection(), log: found.shape,
+            hasForgotten: store.forgotten.isThere, now: loop.now, seed: seed)
+        toldEnd = found.snapshot?.id.offset ?? .zero
+        loadedAtStart = found.snapshot
+    }
+
+    private(set) var loadedAtStart: MetadataSnapshot?
+
+    // MARK: Running
+
+    package func start() {
+        if let snapshot = loadedAtStart {
+            loadedAtStart = nil
+            toldSnapshot(snapshot)
+        }
+        beginOutage()
+        handle { raft, now, effects in raft.start(now: now, &effects) }
+    }
+
+    /// Passes an event to the state machine after all pending effects and earlier events.
+    package func handle(_ event: @escaping Event) {
+        events.append(event)
+        run()
+    }
+
+    /// Passes an event to the state machine ahead of all pending effects and events. Used for the result of the current
+    /// effect and for appends by the controller.
+    func handleFirst(_ event: @escaping Event) {
+        urgent.append(event)
+        run()
+    }
+
+    package var isOverloaded: Bool { events.count >= Self.eventsMax }
+
+    private func run() {
+        guard !isRunning, !isSuspended, !isStopped else { return }
+        isRunning = true
+        while !isSuspended, !isStopped, performNext() {}
+        isRunning = false
+        // No effects are pending, so the listener may now append from its callbacks.
+        if !isSuspended { settle() }
+    }
+
+    /// Processes one event or effect. Returns false if none is left.
+    private func performNext() -> Bool {
+        if !urgent.isEmpty {
+            tell(urgent.removeFirst())
+        } else if effectsDone < effects.count {
+            effectsDone += 1
+            perform(effects[effectsDone - 1])
+        } else {
+            effects.removeAll(keepingCapacity: true)
+            effectsDone = 0
+            guard !events.isEmpty else { return false }
+            tell(events.removeFirst())
+        }
+        return true
+    }
+
+    private func tell(_ event: Event) {
+        toldAt = loop.now
+        event(&raft, toldAt, &effects)
+    }
+
+    /// Pauses all processing until `resume`, while an effect runs on another thread.
+    func suspend() { isSuspended = true }
+
+    func resume() {
+        isSuspended = false
+        run()
+    }
+
+    /// Runs a query on the state machine. The parameter is `inout` because Swift would otherwise copy the whole state.
+    package func look<Answer>(_ ask: (inout Raft) -> Answer) -> Answer { ask(&raft) }
+
+    private func settle() {
+        scheduleDeadline()
+        if !look({ $0.log.isDurable }) { scheduleSync() }
+        tellCommitted()
+        tellIfActive()
+        look { metrics.note($0) }
+        if let body = handedOver, raft.hasHandedOver {
+            handedOver = nil
+            body()
+        }
+    }
+
+    /// Calls `body` once the quorum no longer needs this replica after `Raft.shutDown`.
+    package func whenHandedOver(_ body: @escaping () -> Void) {
+        handedOver = body
+        run()
+    }
+
+    private func scheduleDeadline() {
+        // Use `toldAt`, not the current time, so that deadlines that passed during a disk wait still fire.
+        let next = look { [toldAt] in $0.nextDeadline(after: toldAt) }
+        if let timer {
+            guard timer.at != next else { return }
+            loop.disarm(timer.id)
+            self.timer = nil
+        }
+        guard next < .distantFuture else { return }
+        let id = loop.arm(at: next) { [weak self] in
+            self?.timer = nil
+            self?.deadlineReached()
+        }
+        timer = (id, next)
+    }
+
+    private func deadlineReached() {
+        let progress = peers.compactMap { peer, connection in
+            connection.progress().map { (peer, $0) }
+        }
+        // The order of the peers has no effect: each call changes only the deadlines that concern its peer.
+        handle { raft, now, effects in
+            for (peer, request) in progress {
+                raft.requestProgressed(
+                    to: peer, expectedAt: request.expectedAt, receivedAt: request.receivedAt)
+            }
+            raft.deadlineReached(now: now, &effects)
+        }
+    }
+
+    // MARK: Syncing
+
+    private func scheduleSync() {
+        guard !isSyncing, !isSyncArmed else { return }
+        isSyncArmed = true
+        loop.atEndOfTurn { [weak self] in self?.sync() }
+    }
+
+    private func sync() {
+        isSyncArmed = false
+        guard !isSyncing, !isStopped, let ticket = store.log.prepareFlush() else { return }
+        isSyncing = true
+        let mark = raft.log.syncMark
+        let bound = LoopBound(self, on: loop)
+        let began = loop.now
+        flusher.sync([ticket], on: loop) { failure in
+            bound.take().synced(ticket, mark, failure, began: began)
+        }
+    }
+
+    private func synced(
+        _ ticket: FlushTicket, _ mark: SyncMark, _ failure: FileError?, began: Instant
+    ) {
+        isSyncing = false
+        if let failure {
+            fail("\(failure)")
+            return
+        }
+        metrics.committed(loop.now - began, at: loop.now)
+        raft.logSyncTook(loop.now - began)
+        store.log.flushCompleted(ticket)
+        // Queue the event instead of using `handleFirst`, because an effect that waits for the disk must finish first.
+        events.insert({ raft, now, effects in raft.synced(mark, now: now, &effects) }, at: 0)
+        run()
+    }
+
+    /// Stops the driver and reports a fatal failure of the metadata directory.
+    func fail(_ cause: String) {
+        guard !isStopped else { return }
+        isStopped = true
+        node.log.error("metadataDirectoryFailed", ["directory": store.directory, "cause": cause])
+        failed?("the metadata directory \(store.directory) failed: \(cause)")
+    }
+
+    package func stop() {
+        isStopped = true
+        for peer in peers.values { peer.close() }
+        peers = [:]
+    }
+
+    // MARK: Listener notifications
+
+    /// Reads newly committed batches and delivers them to the listener. This runs only when no effects are pending,
+    /// because the listener may append immediately, which may commit more records.
+    private func tellCommitted() {
+        guard !isTelling else { return }
+        isTelling = true
+        defer { isTelling = false }
+        while let end = raft.highWatermark, toldEnd < end, !isStopped, !isSuspended {
+            do throws(MetadataBatchError) {
+                let batches = try Self.read(store, from: toldEnd, upTo: end)
+                    .filter { $0.header.baseOffset >= toldEnd }
+                var told: [CommittedBatch] = []
+                for batch in batches { told.append(try MetadataBatches.decode(batch)) }
+                guard let last = told.last else { throw .malformed(toldEnd) }
+                if let newness = told.lazy.compactMap({ FormatCheck.newness(of: $0.records) }).first
+                {
+                    return fail("the metadata is that of newer software: \(newness)")
+                }
+                toldEnd = last.position.lastOffset.next
+                listener?.committed(told)
+            } catch {
+                fail("committed records at \(toldEnd.rawValue) cannot be read: \(error)")
+            }
+        }
+    }
+
+    func toldSnapshot(_ snapshot: MetadataSnapshot) {
+        toldEnd = snapshot.id.offset
+        listener?.snapshotLoaded(snapshot.records, endingAt: snapshot.position)
+    }
+
+    private func tellIfActive() {
+        let reign = look { raft in
+            let isActive = raft.isLeader && raft.hasCommittedInTerm
+            return isActive ? (term: raft.term, start: raft.epochStart) : nil
+        }
+        guard let reign else {
+            activeTerm = nil
+            return
+        }
+        guard !isTelling, activeTerm != reign.term, let start = reign.start, toldEnd > start
+        else { return }
+        activeTerm = reign.term
+        leaderConfirmed()
+        let lost = leaderContact.takeLost().map(LeaderEnd.lost)
+        let steppedDown = look { $0.predecessorSteppedDownAt }.map(LeaderEnd.steppedDown)
+        listener?.leadershipActive(in: reign.term, after: steppedDown ?? lost)
+    }
+
+    func makeToken() -> Raft.RequestToken {
+        nextToken += 1
+        return Raft.RequestToken(nextToken)
+    }
+}

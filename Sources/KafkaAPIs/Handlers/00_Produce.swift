@@ -1,0 +1,210 @@
+internal import Bytes
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Records
+internal import Replicas
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import Transactions
+internal import WireMessages
+
+/// The handler for Produce (v3 to v13), which appends record batches to partitions.
+///
+/// - v3: adds the transactional ID and record format v2 (KIP-98).
+/// - v4: can return KAFKA_STORAGE_ERROR. Earlier versions receive NOT_LEADER_OR_FOLLOWER instead.
+/// - v8: returns per-record errors and an error message (KIP-467).
+/// - v10: returns the current leader and its endpoint after a leader change (KIP-951).
+/// - v12: adds the partition to the transaction implicitly (KIP-890).
+/// - v13: identifies topics by ID (KIP-516).
+enum ProduceHandler {
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let request: ProduceRequest = try scope.request()
+        let exchange = scope.exchange
+        let shard = scope.shard
+        let connection = scope.connection
+        guard connection?.usage.admitProduce(expectsResponse: request.acks != 0) != false else {
+            exchange.closeConnection()
+            return
+        }
+        let plan = ProducePlan(
+            request, version: exchange.version, image: shard.context.image, connection: connection)
+        let acknowledgement = Acknowledgement(rawValue: request.acks)
+        // Charge the quota before the append, so that the connection stops reading as soon as the client exceeds it.
+        let pause = shard.context.charge(exchange.frame.count, to: exchange, .producerByteRate)
+        let pauseEnd = shard.context.loop.now + pause
+        connection?.mute(for: pause)
+        let operation = ProduceOperation(partCount: plan.count) { outcomes in
+            for (position, first) in plan.firsts where outcomes[position].error == .none {
+                connection?.firstBatches.acknowledged(first)
+            }
+            let left = max(pauseEnd - shard.context.loop.now, .zero)
+            answer(exchange, shard, plan, outcomes, acknowledgement, pause: left)
+        }
+        guard let acknowledgement else {
+            operation.finished(
+                plan.positions.map { ($0, .failure(.invalidRequiredAcks)) })
+            return
+        }
+        if !plan.refused.isEmpty { operation.finished(plan.refused) }
+        let timeout = Duration.milliseconds(max(Int64(request.timeoutMs), 0))
+        shard.appender.produce(
+            plan.parts, acknowledgement, version: exchange.version,
+            deadline: shard.context.loop.now + timeout, for: operation)
+    }
+
+    private static func answer(
+        _ exchange: Exchange, _ shard: Shard, _ plan: ProducePlan, _ outcomes: [ProduceOutcome],
+        _ acknowledgement: Acknowledgement?, pause: Duration
+    ) {
+        guard acknowledgement != Acknowledgement.none else {
+            // With acks=0 there is no response, so closing the connection is the only way to signal an error.
+            if outcomes.contains(where: { $0.error != .none }) {
+                exchange.closeConnection()
+            } else {
+                exchange.finishSilently()
+            }
+            return
+        }
+        var response = plan.response(outcomes, exchange, image: shard.context.image)
+        response.throttleTimeMs = Int32(clamping: pause.inMilliseconds)
+        exchange.respond(response)
+    }
+}
+
+/// The first version whose response includes the current leader (KIP-951).
+private let leadersToldFrom: Int16 = 10
+
+/// The partitions of a Produce request as a flat list, each with its position in the request.
+private struct ProducePlan {
+    private let request: ProduceRequest
+    /// The number of partition entries in the request.
+    private(set) var count = 0
+    /// The entries to append.
+    private(set) var parts: [ProducePart] = []
+    /// The positions and keys of the entries that hold a producer's first batch (sequence number 0).
+    private(set) var firsts: [(Int, FirstBatches.Key)] = []
+    /// The positions and errors of the entries that are rejected before the append, such as those of unknown topics.
+    private(set) var refused: [(Int, ProduceOutcome)] = []
+
+    init(
+        _ request: ProduceRequest, version: Int16, image: MetadataImage,
+        connection: ClientConnection?
+    ) {
+        self.request = request
+        parts.reserveCapacity(request.topicData.reduce(0) { $0 + $1.partitionData.count })
+        for topic in request.topicData {
+            let id = version >= 13 ? TopicID(topic.topicID) : image.topicID(named: topic.name)
+            let known = id.flatMap { image.topic($0) }
+            if let id { connection?.uses(id) }
+            for partition in topic.partitionData {
+                let position = count
+                count += 1
+                let records = partition.records ?? .empty
+                let header = RecordBatchHeader.numbered(records)
+                var mustBeKnown = false
+                if let header {
+                    mustBeKnown = note(position, topic, partition.index, header, connection)
+                }
+                guard let known else {
+                    let error =
+                        version >= 13 ? ErrorCode.unknownTopicId : .unknownTopicOrPartition
+                    refused.append((position, .failure(error)))
+                    continue
+                }
+                guard !InternalTopics.contains(known.name) else {
+                    refused.append((position, .failure(.invalidTopicException)))
+                    continue
+                }
+                var part = ProducePart(
+                    index: position, key: PartitionKey(known.id, partition.index),
+                    records: records, mustBeKnown: mustBeKnown)
+                if let header, header.isTransactional {
+                    guard let id = request.transactionalID, !id.isEmpty else {
+                        refused.append((position, .failure(.transactionalIdAuthorizationFailed)))
+                        continue
+                    }
+                    part.wish = EnlistingWish(
+                        transactionalID: id,
+                        producer: ProducerClaim(header.producerID, epoch: header.producerEpoch),
+                        isLeaders: version >= RecordAppender.enlistingProduce)
+                    // From v12 the producer epoch distinguishes a new transaction from one whose first batches were
+                    // lost.
+                    if version >= RecordAppender.enlistingProduce { part.mustBeKnown = true }
+                }
+                parts.append(part)
+            }
+        }
+    }
+
+    /// Tracks a batch of an idempotent producer. Returns true if the log must already have state for that producer in
+    /// order to accept the batch.
+    private mutating func note(
+        _ position: Int, _ topic: ProduceRequest.TopicProduceData, _ partition: Int32,
+        _ header: RecordBatchHeader, _ connection: ClientConnection?
+    ) -> Bool {
+        guard let connection else { return false }
+        let key = FirstBatches.Key(
+            topic: topic.name, topicID: topic.topicID, partition: partition,
+            producer: header.producerID)
+        if header.baseSequence == 0 { firsts.append((position, key)) }
+        return connection.firstBatches.mustBeKnown(key, sequence: header.baseSequence)
+    }
+
+    var positions: Range<Int> { 0..<count }
+
+    func response(
+        _ outcomes: [ProduceOutcome], _ exchange: Exchange, image: MetadataImage
+    ) -> ProduceResponse {
+        var response = ProduceResponse()
+        let version = exchange.version
+        var leaders = LeaderEndpoints(image: image, listener: exchange.listener.name)
+        var position = 0
+        for topic in request.topicData {
+            var answered = ProduceResponse.TopicProduceResponse()
+            answered.name = topic.name
+            answered.topicID = topic.topicID
+            answered.partitionResponses.reserveCapacity(topic.partitionData.count)
+            for partition in topic.partitionData {
+                let outcome = outcomes[position]
+                answered.partitionResponses.append(.init(partition.index, outcome, version))
+                if version >= leadersToldFrom { leaders.note(outcome.currentLeader) }
+                position += 1
+            }
+            response.responses.append(answered)
+        }
+        response.nodeEndpoints = leaders.found.map {
+            var node = ProduceResponse.NodeEndpoint()
+            node.nodeID = $0.id.rawValue
+            node.host = $0.host
+            node.port = $0.port
+            node.rack = $0.rack
+            return node
+        }
+        return response
+    }
+}
+
+extension ProduceResponse.PartitionProduceResponse {
+    fileprivate init(_ index: Int32, _ outcome: ProduceOutcome, _ version: Int16) {
+        self.init()
+        self.index = index
+        errorCode = outcome.error.storage(toldFrom: 4, in: version)
+        baseOffset = outcome.baseOffset.rawValue
+        logAppendTimeMs = outcome.logAppendTime.rawValue
+        logStartOffset = outcome.logStartOffset.rawValue
+        guard version >= 8 else { return }
+        errorMessage = outcome.message
+        recordErrors = outcome.recordErrors.map {
+            var error = ProduceResponse.BatchIndexAndErrorMessage()
+            error.batchIndex = $0.batchIndex
+            error.batchIndexErrorMessage = $0.message
+            return error
+        }
+        if version >= leadersToldFrom, let leader = outcome.currentLeader {
+            currentLeader.leaderID = leader.id.rawValue
+            currentLeader.leaderEpoch = leader.epoch.rawValue
+        }
+    }
+}

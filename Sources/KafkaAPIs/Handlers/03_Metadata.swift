@@ -1,0 +1,200 @@
+internal import Bytes
+internal import ClusterMembership
+internal import Configuration
+internal import Controller
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Replicas
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import WireMessages
+
+/// The handler for Metadata (v0 to v13), which returns the brokers, topics and partition leaders.
+///
+/// If auto-creation is enabled, a request for a missing topic starts its creation and returns
+/// UNKNOWN_TOPIC_OR_PARTITION without waiting, as in Kafka. The client retries.
+///
+/// - v1: a null topic list selects all topics and an empty list selects none (KIP-4).
+/// - v4: the request can disable topic auto-creation.
+/// - v6: returns LISTENER_NOT_FOUND if the leader does not have the client's listener.
+/// - v8: can return authorized operations (KIP-430). v11 removes those of the cluster.
+/// - v10: adds topic IDs (KIP-516).
+/// - v12: returns a null name for a topic ID that cannot be resolved.
+enum MetadataHandler {
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let request: MetadataRequest = try scope.request()
+        guard let cluster = scope.shard.cluster, namesUnknownTopic(request, scope) else {
+            return respond(to: request, scope)
+        }
+        // The topic may have been created a moment ago through another broker.
+        let bound = LoopBound(scope, on: scope.shard.context.loop)
+        cluster.run { $0.barrier.wait { bound.run { respond(to: request, $0) } } }
+    }
+
+    private static func namesUnknownTopic(_ request: MetadataRequest, _ scope: RequestScope) -> Bool
+    {
+        let (image, access) = (scope.shard.context.image, scope.access)
+        return (request.topics ?? []).contains { topic in
+            topic.name.map { image.topicID(named: $0) == nil && access.canSee(.topic, $0) } ?? false
+        }
+    }
+
+    private static func respond(to request: MetadataRequest, _ scope: RequestScope) {
+        let exchange = scope.exchange
+        let shard = scope.shard
+        let access = scope.access
+        let (missing, denied) = topicsToCreate(request, exchange.version, shard, access)
+        if !missing.isEmpty { shard.cluster?.run { $0.topicCreation.autoCreate(missing) } }
+        let namesTopics = request.topics?.isEmpty == false
+        shard.metadataResponder.respond(to: scope, namesTopics: namesTopics) {
+            response(request, exchange, shard, access, denied)
+        }
+    }
+
+    /// Returns the missing topics to create, and the errors of those that the client may not create.
+    private static func topicsToCreate(
+        _ request: MetadataRequest, _ version: Int16, _ shard: Shard, _ access: Access?
+    ) -> (names: [Identifier], denied: [Identifier: ErrorCode]) {
+        // Before v4 a request cannot disable auto-creation.
+        guard version < 4 || request.allowAutoTopicCreation else { return ([], [:]) }
+        guard shard.context.brokerSettings.flag("auto.create.topics.enable") else { return ([], [:]) }
+        var names: [Identifier] = []
+        var denied: [Identifier: ErrorCode] = [:]
+        var seen: Set<Identifier> = []
+        for topic in request.topics ?? [] {
+            guard let name = topic.name, !name.isEmpty, shard.context.image.topicID(named: name) == nil,
+                seen.insert(name).inserted, access.canSee(.topic, name)
+            else { continue }
+            if let access, !access.isAllowed(.create), !access.may(.create, .topic, name) {
+                denied[name] = .topicAuthorizationFailed
+            } else if TopicName.fault(in: name) == nil {
+                names.append(name)
+            }
+        }
+        return (names, denied)
+    }
+
+    private static func response(
+        _ request: MetadataRequest, _ exchange: Exchange, _ shard: Shard, _ access: Access?,
+        _ failures: [Identifier: ErrorCode]
+    ) -> MetadataResponse {
+        let listener = exchange.listener.name
+        var response = MetadataResponse()
+        response.clusterID = shard.context.node.clusterID
+        response.controllerID = shard.context.shownController(on: listener).rawValue
+        for broker in shard.context.image.shownBrokers {
+            guard let endpoint = broker.endpoint(of: listener) else { continue }
+            var shown = MetadataResponse.MetadataResponseBroker()
+            shown.nodeID = broker.id.rawValue
+            shown.host = endpoint.host
+            shown.port = Int32(endpoint.port)
+            shown.rack = broker.rack
+            response.brokers.append(shown)
+        }
+        if request.includeClusterAuthorizedOperations, (8...10).contains(exchange.version) {
+            response.clusterAuthorizedOperations = access.clusterOperations
+        }
+        let view = TopicView(
+            shard: shard, listener: listener, version: exchange.version,
+            showsOperations: request.includeTopicAuthorizedOperations, access: access)
+        if let asked = request.topics, exchange.version >= 1 || !asked.isEmpty {
+            var seen: Set<TopicWish> = []
+            for topic in asked where seen.insert(TopicWish(topic)).inserted {
+                response.topics.append(view.topic(topic, failures))
+            }
+        } else {
+            shard.context.image.forEachTopic {
+                if access.canSee(.topic, $0.name) { response.topics.append(view.topic($0)) }
+            }
+        }
+        return response
+    }
+}
+
+/// The key that deduplicates requested topics, so that each appears once in the response.
+private struct TopicWish: Hashable {
+    let name: Identifier
+    let id: UUID
+
+    /// The id of an entry that has a name is ignored, so varying it must not make the entry distinct.
+    init(_ topic: MetadataRequest.MetadataRequestTopic) {
+        name = topic.name ?? ""
+        id = name.isEmpty ? topic.topicID : .zero
+    }
+}
+
+/// A builder of the topic entries in a Metadata response for one listener.
+private struct TopicView {
+    let shard: Shard
+    let listener: String
+    let version: Int16
+    let showsOperations: Bool
+    let access: Access?
+
+    func topic(
+        _ asked: MetadataRequest.MetadataRequestTopic, _ failures: [Identifier: ErrorCode]
+    ) -> MetadataResponse.MetadataResponseTopic {
+        let name = asked.name ?? ""
+        if name.isEmpty, !asked.topicID.isZero {
+            let found = shard.context.image.topic(TopicID(asked.topicID))
+            if let found, access.mayDescribe(topic: found.name) { return topic(found) }
+            var missing = MetadataResponse.MetadataResponseTopic()
+            missing.name = version >= 12 ? nil : ""
+            missing.topicID = asked.topicID
+            missing.errorCode = found == nil ? .unknownTopicId : .topicAuthorizationFailed
+            return missing
+        }
+        guard access.mayDescribe(topic: name) else {
+            return .init(errorCode: .topicAuthorizationFailed, name: name)
+        }
+        if let found = shard.context.image.topic(named: name) { return topic(found) }
+        var missing = MetadataResponse.MetadataResponseTopic()
+        missing.name = name
+        missing.errorCode =
+            failures[name]
+            ?? (TopicName.fault(in: name) == nil
+                ? .unknownTopicOrPartition : .invalidTopicException)
+        if showsOperations { missing.topicAuthorizedOperations = access.operations(onTopic: name) }
+        missing.isInternal = InternalTopics.contains(name)
+        return missing
+    }
+
+    func topic(_ topic: TopicImage) -> MetadataResponse.MetadataResponseTopic {
+        var shown = MetadataResponse.MetadataResponseTopic()
+        shown.name = topic.name
+        shown.topicID = topic.id.uuid
+        shown.isInternal = InternalTopics.contains(topic.name)
+        shown.partitions.reserveCapacity(topic.partitionCount)
+        topic.forEachPartition { number, partition in
+            shown.partitions.append(self.partition(number, partition))
+        }
+        if showsOperations {
+            shown.topicAuthorizedOperations = access.operations(onTopic: topic.name)
+        }
+        return shown
+    }
+
+    private func partition(
+        _ number: Int32, _ partition: PartitionImage
+    ) -> MetadataResponse.MetadataResponsePartition {
+        var shown = MetadataResponse.MetadataResponsePartition()
+        shown.partitionIndex = number
+        shown.leaderEpoch = partition.leaderEpoch.rawValue
+        shown.replicaNodes = partition.replicas.map(\.rawValue)
+        shown.isrNodes = partition.isr.map(\.rawValue)
+        shown.offlineReplicas = shard.context.offlineReplicas(of: partition).map(\.rawValue)
+        if let leader = partition.leader, !shard.replicaManager.isIsolatedLeader(of: partition) {
+            shown.leaderID = leader.rawValue
+            if shard.context.image.endpoint(of: leader, on: listener) == nil {
+                shown.errorCode = version >= 6 ? .listenerNotFound : .leaderNotAvailable
+                shown.leaderID = -1
+            }
+        } else {
+            shown.leaderID = -1
+            shown.errorCode = .leaderNotAvailable
+        }
+        return shown
+    }
+}

@@ -1,0 +1,92 @@
+internal import Bytes
+internal import Coordinators
+internal import Groups
+internal import Model
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import Wire
+internal import WireMessages
+
+/// The handler for JoinGroup (v0 to v9), which adds a member to a classic group or rejoins it during a rebalance.
+///
+/// - v1: adds the rebalance timeout (KIP-62).
+/// - v4: a new member receives MEMBER_ID_REQUIRED and must rejoin with the assigned ID (KIP-394).
+/// - v5: adds the group instance ID for static membership (KIP-345).
+/// - v7: returns the protocol type, and the protocol name can be null (KIP-559).
+/// - v8: adds the reason for joining (KIP-800).
+/// - v9: can instruct a static leader to skip the assignment (KIP-814).
+enum JoinGroupHandler {
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let wire: JoinGroupRequest = try scope.request()
+        let exchange = scope.exchange
+        let memberID = wire.memberID
+        let request = JoinRequest(wire, scope)
+        scope.shard.coordinatorManager.coordinate(wire.groupID) { error in
+            exchange.respond(response(.error(error), memberID, exchange.version))
+        } _: { coordinator in
+            coordinator.handle(request.groupID) { reply in
+                exchange.respond(response(reply, memberID, exchange.version))
+            } _: { mind, ticket, now, time in
+                mind.join(request, ticket, now: now, time: time)
+            }
+        }
+    }
+
+    private static func response(
+        _ reply: GroupReply, _ memberID: Identifier, _ version: Int16
+    ) -> JoinGroupResponse {
+        var response = JoinGroupResponse()
+        response.protocolName = version >= 7 ? nil : ""
+        response.memberID = memberID
+        switch reply {
+        case .joined(let joined):
+            response.errorCode = joined.error
+            response.generationID = joined.generation
+            response.protocolType = joined.protocolType
+            if let name = joined.protocolName { response.protocolName = name }
+            response.leader = joined.leader
+            response.skipAssignment = joined.skipsAssignment
+            response.memberID = joined.memberID
+            response.members = joined.members.map { member in
+                var shown = JoinGroupResponse.JoinGroupResponseMember()
+                shown.memberID = member.id
+                shown.groupInstanceID = member.instanceID
+                shown.metadata = member.metadata
+                return shown
+            }
+        case .error(let error, _):
+            response.errorCode = error
+        case .synced, .left, .offsets, .heartbeat, .streams:
+            preconditionFailure("a join is answered as one")
+        }
+        return response
+    }
+}
+
+extension JoinRequest {
+    fileprivate init(_ wire: JoinGroupRequest, _ scope: RequestScope) {
+        self.init(wire.groupID)
+        memberID = wire.memberID
+        instanceID = wire.groupInstanceID
+        client = GroupClient(of: scope)
+        session = .milliseconds(wire.sessionTimeoutMs)
+        // v0 has no rebalance timeout and uses the session timeout instead.
+        rebalance =
+            wire.rebalanceTimeoutMs < 0
+            ? session : .milliseconds(wire.rebalanceTimeoutMs)
+        protocolType = wire.protocolType
+        protocols = wire.protocols.map { ClassicProtocol($0.name, $0.metadata) }
+        reason = wire.reason
+        takesMemberID = scope.exchange.version >= 4
+        skipsAssignment = scope.exchange.version >= 9
+    }
+}
+
+extension GroupClient {
+    init(of scope: RequestScope) {
+        self.init(
+            id: scope.exchange.header.clientID ?? "",
+            host: scope.connection?.shownHost ?? PeerAddress.shownHost(of: scope.exchange.peer))
+    }
+}

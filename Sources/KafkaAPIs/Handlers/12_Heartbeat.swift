@@ -1,0 +1,44 @@
+internal import Bytes
+internal import Coordinators
+internal import Groups
+internal import Model
+internal import RequestDispatch
+internal import RequestPipeline
+internal import WireMessages
+
+/// The handler for Heartbeat (v0 to v4), which keeps the session of a classic group member alive.
+///
+/// - v3: adds the group instance ID for static membership (KIP-345).
+enum HeartbeatHandler {
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let wire: HeartbeatRequest = try scope.request()
+        let exchange = scope.exchange
+        let group = wire.groupID
+        let claim = MemberClaim(
+            wire.memberID, instanceID: wire.groupInstanceID, generation: wire.generationID)
+        scope.shard.coordinatorManager.coordinate(group) { error in
+            exchange.respond(response(.error(told(error))))
+        } _: { coordinator in
+            coordinator.handle(group) { reply in
+                exchange.respond(response(reply))
+            } _: { mind, ticket, now, time in
+                mind.heartbeat(group, claim, ticket, now: now, time: time)
+            }
+        }
+    }
+
+    /// Maps COORDINATOR_LOAD_IN_PROGRESS to success, as Kafka does. Clients do not expect that error from a heartbeat,
+    /// and aiokafka stops participating in its group when it receives it.
+    static func told(_ error: ErrorCode) -> ErrorCode {
+        error == .coordinatorLoadInProgress ? .none : error
+    }
+
+    private static func response(_ reply: GroupReply) -> HeartbeatResponse {
+        guard case .error(let error, _) = reply else {
+            preconditionFailure("a heartbeat is answered by a code")
+        }
+        var response = HeartbeatResponse()
+        response.errorCode = error
+        return response
+    }
+}

@@ -1,0 +1,33 @@
+internal import Bytes
+internal import Model
+internal import RequestDispatch
+internal import RequestPipeline
+internal import Security
+internal import Wire
+internal import WireMessages
+
+/// The handler for SaslHandshake (v0 and v1), with which a client selects its SASL mechanism (KIP-43).
+///
+/// - v0: the SASL tokens that follow have no Kafka header.
+/// - v1: the SASL tokens follow in SaslAuthenticate requests (KIP-152).
+enum SaslHandshakeHandler {
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let request: SaslHandshakeRequest = try scope.request()
+        let exchange = scope.exchange
+        var response = SaslHandshakeResponse()
+        guard let connection = scope.connection, let login = connection.identity.login else {
+            response.errorCode = .illegalSaslState
+            exchange.respond(response)
+            return
+        }
+        response.errorCode = connection.beginLogin(
+            request.mechanism, isFramed: exchange.version >= 1)
+        if response.errorCode != .illegalSaslState { response.mechanisms = login.mechanismNames }
+        // A failed handshake closes the connection only if the client is not already authenticated.
+        guard response.errorCode != .none, login.identity == nil else {
+            exchange.respond(response)
+            return
+        }
+        connection.endLate { exchange.respond(response) }
+    }
+}

@@ -1,0 +1,132 @@
+internal import Bytes
+internal import Configuration
+internal import Metadata
+internal import Model
+internal import RequestDispatch
+internal import RequestPipeline
+internal import Security
+internal import ServerCore
+internal import Wire
+internal import WireMessages
+
+/// The handler for ApiVersions (v0 to v4), which returns the supported version range of each API (KIP-35).
+///
+/// A request in an unsupported version receives a v0 response with UNSUPPORTED_VERSION and the supported range of
+/// ApiVersions, so that the client can retry.
+///
+/// - v3: adds the client's software name and version (KIP-511), and returns feature levels (KIP-584).
+/// - v4: includes features whose minimum level is 0.
+enum ApiVersionsHandler {
+    static let versions: ClosedRange<Int16> = 0...4
+    /// The lowest advertised Produce version. The broker rejects versions below 3, but some librdkafka versions require
+    /// v0 to be advertised (KAFKA-18659).
+    static let lowestProduceShown: Int16 = 0
+
+    static func handle(_ scope: RequestScope, _ table: APITable) throws(DecodeError) {
+        let exchange = scope.exchange
+        guard versions.contains(exchange.version) else {
+            var response = ApiVersionsResponse()
+            response.errorCode = .unsupportedVersion
+            var own = ApiVersionsResponse.ApiVersion()
+            own.apiKey = ApiKey.apiVersions.rawValue
+            own.minVersion = versions.lowerBound
+            own.maxVersion = versions.upperBound
+            response.apiKeys = [own]
+            exchange.respond(response, version: 0)
+            return
+        }
+        let request: ApiVersionsRequest = try scope.request()
+        guard exchange.version < 3 || isValid(request) else {
+            var response = ApiVersionsResponse()
+            response.errorCode = .invalidRequest
+            exchange.respond(response)
+            return
+        }
+        if exchange.version >= 3 {
+            scope.connection?.identity.software = ClientSoftware(
+                name: request.clientSoftwareName, version: request.clientSoftwareVersion)
+        }
+        scope.connection?.identity.login?.versionsTold()
+        var response = Self.response(scope, table)
+        if request.clientSoftwareName == PeerVersions.softwareName {
+            let node = scope.shard.context.node
+            let identity = NodeIdentity(
+                nodeID: node.configuration.nodeID, clusterID: node.clusterID)
+            response.unknownTaggedFields = [identity.field]
+        }
+        exchange.respond(response)
+    }
+
+    private static func response(_ scope: RequestScope, _ table: APITable) -> ApiVersionsResponse {
+        var response = ApiVersionsResponse()
+        let listener = scope.exchange.listener.kind
+        for entry in table.entries where entry.listeners.contains(listener) {
+            guard let versions = versions(of: entry, on: listener, scope.shard) else { continue }
+            var shown = ApiVersionsResponse.ApiVersion()
+            shown.apiKey = entry.key.rawValue
+            shown.minVersion =
+                versions == entry.versions ? entry.shownFrom : versions.lowerBound
+            shown.maxVersion = versions.upperBound
+            response.apiKeys.append(shown)
+        }
+        guard scope.exchange.version >= 3 else { return response }
+        for feature in SupportedFeatures.all {
+            // KAFKA-17492: v3 clients cannot read a range that begins at 0.
+            guard scope.exchange.version >= 4 || feature.levels.lowerBound > 0 else { continue }
+            var shown = ApiVersionsResponse.SupportedFeatureKey()
+            shown.name = feature.name
+            shown.minVersion = feature.levels.lowerBound
+            shown.maxVersion = feature.levels.upperBound
+            response.supportedFeatures.append(shown)
+        }
+        let image = scope.shard.context.image
+        response.finalizedFeaturesEpoch = image.position.lastOffset.rawValue
+        var finalized = image.finalizedFeatures
+        if scope.shard.kraftVersion > 0 {
+            finalized.append((FeatureName.kraftVersion, scope.shard.kraftVersion))
+        }
+        for (name, level) in finalized.sorted(by: { $0.name < $1.name }) {
+            var shown = ApiVersionsResponse.FinalizedFeatureKey()
+            shown.name = name
+            shown.maxVersionLevel = level
+            shown.minVersionLevel = level
+            response.finalizedFeatures.append(shown)
+        }
+        return response
+    }
+
+    /// Returns the versions of an API to advertise. For a forwarded API these are the versions that the controller also
+    /// supports, because it may run a different build.
+    private static func versions(
+        of entry: APIEntry, on listener: ListenerKind, _ shard: Shard
+    ) -> ClosedRange<Int16>? {
+        guard listener == .broker, entry.key.facts?.isForwarded == true,
+            let controller = shard.controllerVersions
+        else { return entry.versions }
+        guard let offered = controller[entry.key], offered.overlaps(entry.versions) else {
+            return nil
+        }
+        return offered.clamped(to: entry.versions)
+    }
+
+    /// Validates the software name and version (KIP-511). Both may contain letters, digits, dashes and dots, and must
+    /// begin and end with a letter or digit.
+    private static func isValid(_ request: ApiVersionsRequest) -> Bool {
+        [request.clientSoftwareName, request.clientSoftwareVersion].allSatisfy { text in
+            let isInner = { (byte: UInt8) in
+                isAlphanumeric(byte) || byte == UInt8(ascii: "-") || byte == UInt8(ascii: ".")
+            }
+            guard let first = text.utf8.first, let last = text.utf8.last else { return false }
+            return isAlphanumeric(first) && isAlphanumeric(last) && text.utf8.allSatisfy(isInner)
+        }
+    }
+
+    private static func isAlphanumeric(_ byte: UInt8) -> Bool {
+        switch byte {
+        case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
+            UInt8(ascii: "0")...UInt8(ascii: "9"):
+            true
+        default: false
+        }
+    }
+}

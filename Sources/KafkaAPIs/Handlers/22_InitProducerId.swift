@@ -1,0 +1,76 @@
+internal import Bytes
+internal import ClusterMembership
+internal import Coordinators
+internal import Model
+internal import Ports
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import Transactions
+internal import WireMessages
+
+/// The handler for InitProducerId (v0 to v5), which allocates a producer ID (KIP-98). For a transactional ID it returns
+/// that ID's producer ID and fences the previous producer. Two-phase commit (v6, KIP-939) is not supported.
+///
+/// - v3: adds the current producer ID and epoch, so that a producer can recover from an error (KIP-360).
+/// - v4: returns PRODUCER_FENCED instead of INVALID_PRODUCER_EPOCH (KIP-588).
+/// - v5: allows the error TRANSACTION_ABORTABLE (KIP-890).
+enum InitProducerIdHandler {
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let request: InitProducerIdRequest = try scope.request()
+        let exchange = scope.exchange
+        // The request must contain both the producer ID and the epoch, or neither.
+        guard (request.producerID < 0) == (request.producerEpoch < 0) else {
+            exchange.respond(InitProducerIdResponse(.error(.invalidRequest), exchange.version))
+            return
+        }
+        if let id = request.transactionalID {
+            transactional(id, request, scope.shard) { reply in
+                exchange.respond(InitProducerIdResponse(reply, exchange.version))
+            }
+            return
+        }
+        scope.shard.cluster?.run { cluster in
+            cluster.producerIDs.take { error, id in
+                // An idempotent producer always gets a new ID, also when it recovers or has exhausted its epoch.
+                let reply = error == .none ? TransactionReply.producer(id, epoch: 0) : .error(error)
+                exchange.respond(InitProducerIdResponse(reply, exchange.version))
+            }
+        }
+    }
+
+    private static func transactional(
+        _ id: Identifier, _ request: InitProducerIdRequest, _ shard: Shard,
+        _ answer: @escaping @Sendable (TransactionReply) -> Void
+    ) {
+        guard !id.isEmpty else {
+            answer(.error(.invalidRequest))
+            return
+        }
+        let former =
+            request.producerID < 0
+            ? nil : ProducerClaim(ProducerID(request.producerID), epoch: request.producerEpoch)
+        let wish = InitializeRequest(
+            id, timeout: .milliseconds(request.transactionTimeoutMs), former: former)
+        shard.coordinatorManager.coordinateTransaction(id, refused: { answer(.error($0)) }) { coordinator in
+            coordinator.handle(id, answer) { mind, fresh, ticket, time in
+                mind.initialize(wish, fresh: fresh, ticket, time: time)
+            }
+        }
+    }
+}
+
+extension InitProducerIdResponse {
+    fileprivate init(_ reply: TransactionReply, _ version: Int16) {
+        self.init()
+        producerEpoch = -1
+        switch reply {
+        case .error(let error): errorCode = error.fenced(toldFrom: 4, in: version)
+        case .producer(let id, let epoch):
+            producerID = id.rawValue
+            producerEpoch = epoch
+        case .needsProducerID, .partitions:
+            preconditionFailure("who begins is told who it is")
+        }
+    }
+}

@@ -1,0 +1,101 @@
+internal import Bytes
+internal import Coordinators
+internal import Groups
+internal import Metadata
+internal import Model
+internal import Replicas
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import Transactions
+internal import WireMessages
+
+/// The handler for TxnOffsetCommit (v0 to v5), which stores offsets that take effect when the producer's transaction
+/// commits (KIP-98).
+///
+/// - v2: adds the leader epoch (KIP-320) and can return COORDINATOR_LOAD_IN_PROGRESS.
+/// - v3: adds the member ID, group instance ID and generation for fencing (KIP-447).
+/// - v4: can return TRANSACTION_ABORTABLE (KIP-890).
+/// - v5: adds the group's offsets partition to the transaction implicitly (KIP-890).
+enum TxnOffsetCommitHandler {
+    private static let enlistingVersion: Int16 = 5
+    /// The first version that supports TRANSACTION_ABORTABLE.
+    private static let abortableVersion: Int16 = 4
+    /// The first version whose producers retry after COORDINATOR_LOAD_IN_PROGRESS (KAFKA-9656).
+    private static let loadingVersion: Int16 = 2
+
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let wire: TxnOffsetCommitRequest = try scope.request()
+        let exchange = scope.exchange
+        let request = commit(wire, scope.shard.context.image)
+        let wish = EnlistingWish(
+            transactionalID: wire.transactionalID,
+            producer: ProducerClaim(ProducerID(wire.producerID), epoch: wire.producerEpoch),
+            isLeaders: exchange.version >= enlistingVersion)
+        let producer = OffsetProducer(id: wish.producer.id, epoch: wish.producer.epoch)
+        @Sendable func answer(_ reply: GroupReply) { exchange.respond(response(reply, wire)) }
+        @Sendable func refuse(_ error: ErrorCode) {
+            answer(.error(told(error, to: exchange.version)))
+        }
+        scope.shard.coordinatorManager.coordinate(request.groupID, refused: refuse) { coordinator in
+            coordinator.enlisted(wish) { error in
+                guard error == .none else {
+                    refuse(error)
+                    return
+                }
+                coordinator.handle(request.groupID, answer) { mind, ticket, now, time in
+                    mind.commit(request, by: producer, ticket, now: now, time: time)
+                }
+            }
+        }
+    }
+
+    static func told(_ error: ErrorCode, to version: Int16) -> ErrorCode {
+        switch error {
+        // After COORDINATOR_LOAD_IN_PROGRESS the producer retries without looking up the coordinator again.
+        case .notEnoughReplicas, .coordinatorLoadInProgress:
+            version < loadingVersion ? .coordinatorNotAvailable : .coordinatorLoadInProgress
+        case .producerFenced: .invalidProducerEpoch
+        case .transactionAbortable where version < abortableVersion: .invalidTxnState
+        default: error
+        }
+    }
+
+    private static func commit(
+        _ wire: TxnOffsetCommitRequest, _ image: MetadataImage
+    ) -> OffsetCommit {
+        var commit = OffsetCommit(
+            wire.groupID,
+            MemberClaim(
+                wire.memberID, instanceID: wire.groupInstanceID,
+                generation: wire.generationIDOrMemberEpoch))
+        for topic in wire.topics {
+            let known = image.topic(named: topic.name)
+            for partition in topic.partitions {
+                commit.entries.append(OffsetEntry(partition, of: known, named: topic.name))
+            }
+        }
+        return commit
+    }
+
+    private static func response(
+        _ reply: GroupReply, _ wire: TxnOffsetCommitRequest
+    ) -> TxnOffsetCommitResponse {
+        let codes = OffsetCodes(reply)
+        var index = 0
+        var response = TxnOffsetCommitResponse()
+        response.topics = wire.topics.map { topic in
+            var shown = TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic()
+            shown.name = topic.name
+            shown.partitions = topic.partitions.map { partition in
+                defer { index += 1 }
+                var answered = TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition()
+                answered.partitionIndex = partition.partitionIndex
+                answered.errorCode = codes[index]
+                return answered
+            }
+            return shown
+        }
+        return response
+    }
+}

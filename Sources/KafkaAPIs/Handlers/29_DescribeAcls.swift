@@ -1,0 +1,83 @@
+internal import Bytes
+internal import Metadata
+internal import Model
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import WireMessages
+
+/// The handler for DescribeAcls (v1 to v3), which returns the ACLs that match a filter, grouped by resource (KIP-140).
+///
+/// - v1: adds the resource pattern type (KIP-290).
+enum DescribeAclsHandler {
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let request: DescribeAclsRequest = try scope.request()
+        let exchange = scope.exchange
+        guard scope.shard.context.authorizer != nil else {
+            exchange.respond(refused(.securityDisabled, AccessFilter.noAuthorizer))
+            return
+        }
+        guard let filter = AccessFilter(request) else {
+            exchange.respond(refused(.invalidRequest, AccessFilter.unknownNumber))
+            return
+        }
+        scope.respondFromImage { response(filter, $0) }
+    }
+
+    private static func refused(_ error: ErrorCode, _ message: String) -> DescribeAclsResponse {
+        .init(errorCode: error, errorMessage: message)
+    }
+
+    private static func response(
+        _ filter: AccessFilter, _ image: MetadataImage
+    ) -> DescribeAclsResponse {
+        typealias Resource = DescribeAclsResponse.DescribeAclsResource
+        var resources: [AccessRule.Resource: Resource] = [:]
+        image.forEachAccessRule { _, rule in
+            guard filter.matches(rule) else { return }
+            let empty = Resource(
+                resourceType: rule.kind.rawValue, resourceName: rule.name,
+                patternType: rule.pattern.rawValue)
+            resources[rule.resource, default: empty].acls.append(
+                .init(
+                    principal: rule.principal, host: rule.host, operation: rule.operation.rawValue,
+                    permissionType: rule.permission.rawValue))
+        }
+        let sorted = resources.sorted { $0.key < $1.key }.map(\.value)
+        return .init(errorMessage: nil, resources: sorted)
+    }
+}
+
+extension AccessFilter {
+    static let noAuthorizer = "No Authorizer is configured."
+    static let unknownNumber = "The filter names something that is not known."
+
+    /// Returns nil if the resource type, pattern type, operation or permission code is unknown.
+    private init?(
+        kind: Int8, name: Identifier?, pattern: Int8, principal: Identifier?, host: Identifier?,
+        operation: Int8, permission: Int8
+    ) {
+        guard let kind = AccessResourceKind(rawValue: kind),
+            let pattern = AccessPattern(rawValue: pattern),
+            let operation = AccessOperation(rawValue: operation),
+            let permission = AccessPermission(rawValue: permission)
+        else { return nil }
+        self.init(
+            kind: kind, name: name, pattern: pattern, principal: principal, host: host,
+            operation: operation, permission: permission)
+    }
+
+    fileprivate init?(_ wire: DescribeAclsRequest) {
+        self.init(
+            kind: wire.resourceTypeFilter, name: wire.resourceNameFilter,
+            pattern: wire.patternTypeFilter, principal: wire.principalFilter, host: wire.hostFilter,
+            operation: wire.operation, permission: wire.permissionType)
+    }
+
+    init?(_ wire: DeleteAclsRequest.DeleteAclsFilter) {
+        self.init(
+            kind: wire.resourceTypeFilter, name: wire.resourceNameFilter,
+            pattern: wire.patternTypeFilter, principal: wire.principalFilter, host: wire.hostFilter,
+            operation: wire.operation, permission: wire.permissionType)
+    }
+}

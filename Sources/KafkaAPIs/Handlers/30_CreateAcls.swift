@@ -1,0 +1,50 @@
+internal import Controller
+internal import KRaftServer
+internal import Model
+internal import WireMessages
+
+/// The handler for CreateAcls (v1 to v3, KIP-140). It runs on the active controller.
+///
+/// - v1: adds the resource pattern type (KIP-290).
+enum CreateAclsHandler {
+    static func handle(
+        _ request: CreateAclsRequest, version: Int16, _ driver: ControllerDriver,
+        answer: @escaping (CreateAclsResponse) -> Void
+    ) {
+        func respond(_ errors: [ControllerError?]) {
+            answer(
+                .init(
+                    results: errors.map {
+                        .init(errorCode: $0?.code ?? .none, errorMessage: $0?.message)
+                    }))
+        }
+        guard driver.hasAuthorizer else {
+            let error = ControllerError(.securityDisabled, AccessFilter.noAuthorizer)
+            respond(request.creations.map { _ in error })
+            return
+        }
+        let rules = request.creations.map { AccessRule($0) }
+        driver.decide { controller, _ throws(ControllerError) in
+            try controller.createAccessRules(rules.compactMap { $0 })
+        } completion: { outcome in
+            var errors = outcome.value?.makeIterator()
+            respond(
+                rules.map { rule in
+                    guard rule != nil else {
+                        return ControllerError(.invalidRequest, AccessFilter.unknownNumber)
+                    }
+                    return outcome.refusal ?? errors?.next() ?? nil
+                })
+        }
+    }
+}
+
+extension AccessRule {
+    /// Returns nil if the resource type, pattern type, operation or permission code is unknown.
+    fileprivate init?(_ wire: CreateAclsRequest.AclCreation) {
+        self.init(
+            kind: wire.resourceType, name: wire.resourceName, pattern: wire.resourcePatternType,
+            principal: wire.principal, host: wire.host, operation: wire.operation,
+            permission: wire.permissionType)
+    }
+}

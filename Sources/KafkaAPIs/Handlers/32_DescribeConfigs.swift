@@ -1,0 +1,171 @@
+internal import Bytes
+internal import Configuration
+internal import Controller
+internal import KRaftServer
+internal import Metadata
+internal import Model
+internal import Ports
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import Telemetry
+internal import WireMessages
+
+/// The handler for DescribeConfigs (v1 to v4, KIP-133), which returns the configs of topics, brokers, broker loggers
+/// (KIP-412), groups and client metrics subscriptions.
+///
+/// Internal configs appear only if they are set explicitly. A controller responds from its own metadata image, so the
+/// API works while no broker is running (KIP-919).
+///
+/// - v1: adds config sources and synonyms (KIP-226).
+/// - v3: adds config types and documentation (KIP-569).
+enum DescribeConfigsHandler {
+    /// The node state from which a response is built.
+    struct View {
+        let nodeID: BrokerID
+        let image: MetadataImage
+        /// The node's configuration, including dynamic configs.
+        let settings: BrokerSettings
+        let logging: Logging
+
+        /// Whether the broker resource `name` is this node.
+        func isOwn(_ name: Identifier) -> Bool { name == "\(nodeID.rawValue)" }
+
+        /// The dynamic configs of a resource. A group or subscription can have them without existing.
+        func overrides(_ kind: ConfigResourceKind, _ name: Identifier) -> [String: String] {
+            image.dictionary(of: ConfigResource(kind, name))
+        }
+    }
+
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let request: DescribeConfigsRequest = try scope.request()
+        let exchange = scope.exchange
+        let shard = scope.shard
+        switch exchange.listener.kind {
+        case .broker:
+            exchange.respond(response(to: request, View(shard)))
+        case .controller:
+            let node = shard.context.node
+            scope.withController { controller in
+                exchange.respond(response(to: request, View(node, controller.image)))
+            }
+        }
+    }
+
+    private static func response(
+        to request: DescribeConfigsRequest, _ view: View
+    ) -> DescribeConfigsResponse {
+        var response = DescribeConfigsResponse()
+        var cache = ConfigCache()
+        response.results = request.resources.map { result($0, request, view, &cache) }
+        return response
+    }
+
+    private static func result(
+        _ resource: DescribeConfigsRequest.DescribeConfigsResource,
+        _ request: DescribeConfigsRequest, _ view: View, _ cache: inout ConfigCache
+    ) -> DescribeConfigsResponse.DescribeConfigsResult {
+        var result = DescribeConfigsResponse.DescribeConfigsResult()
+        result.resourceType = resource.resourceType
+        result.resourceName = resource.resourceName
+        result.errorMessage = nil
+        let entries: () -> [DescribedSetting]
+        let kind = ConfigResourceKind(rawValue: resource.resourceType)
+        switch kind {
+        case .topic:
+            guard TopicName.fault(in: resource.resourceName) == nil else {
+                result.errorCode = .invalidTopicException
+                return result
+            }
+            guard view.image.topicID(named: resource.resourceName) != nil else {
+                result.errorCode = .unknownTopicOrPartition
+                return result
+            }
+            entries = { view.settings.topicEntries(view.overrides(.topic, resource.resourceName)) }
+        case .broker where resource.resourceName.isEmpty:
+            entries = { view.settings.clusterDefaultEntries }
+        case .broker where view.isOwn(resource.resourceName):
+            entries = { view.settings.brokerEntries }
+        case .brokerLogger where view.isOwn(resource.resourceName):
+            result.configs = cache.configs(of: resource, in: view.image) {
+                LoggerLevels.described(view.logging)
+            }
+            return result
+        case .broker, .brokerLogger:
+            result.errorCode = .invalidRequest
+            result.errorMessage =
+                "broker \(view.nodeID.rawValue) was asked for the configs of broker "
+                + resource.resourceName.text
+            return result
+        case .group:
+            guard !resource.resourceName.isEmpty else {
+                result.errorCode = .invalidRequest
+                result.errorMessage = "Group name must not be empty"
+                return result
+            }
+            entries = { view.settings.groupEntries(view.overrides(.group, resource.resourceName)) }
+        case .clientMetrics where resource.resourceName.isEmpty:
+            result.errorCode = .invalidRequest
+            result.errorMessage = "Client metrics subscription name must not be empty"
+            return result
+        case .clientMetrics:
+            entries = {
+                DescribedSetting.clientMetrics(
+                    view.overrides(.clientMetrics, resource.resourceName))
+            }
+        default:
+            result.errorCode = .invalidRequest
+            result.errorMessage = "resource type \(resource.resourceType) is not served"
+            return result
+        }
+        result.configs = cache.configs(of: resource, in: view.image) {
+            entries()
+                .filter { $0.setting?.isInternal != true || $0.source != .standard }
+                .map { .init($0, request) }
+        }
+        return result
+    }
+}
+
+extension DescribeConfigsHandler.View {
+    /// Creates the view of a broker's shard.
+    init(_ shard: Shard) {
+        self.init(
+            nodeID: shard.context.nodeID, image: shard.context.image, settings: shard.context.brokerSettings,
+            logging: shard.context.node.logging)
+    }
+
+    /// Creates the view of a controller from its metadata image.
+    init(_ node: Node, _ image: MetadataImage) {
+        let id = node.configuration.nodeID
+        var settings = node.configuration.settings
+        // Ignore invalid dynamic configs here. They were reported when the node applied the metadata.
+        _ = settings.replaceDynamic(
+            clusterDefault: image.dictionary(of: ConfigResource(.broker, "")),
+            own: image.dictionary(of: ConfigResource(.broker, Identifier(node: id))))
+        self.init(nodeID: id, image: image, settings: settings, logging: node.logging)
+    }
+}
+
+extension DescribeConfigsResponse.DescribeConfigsResourceResult {
+    fileprivate init(_ entry: DescribedSetting, _ request: DescribeConfigsRequest) {
+        self.init()
+        let isSensitive = entry.isSensitive
+        name = entry.name
+        value = isSensitive ? nil : entry.value
+        readOnly = entry.isReadOnly
+        configSource = entry.source.rawValue
+        self.isSensitive = isSensitive
+        // 0 is the type UNKNOWN.
+        configType = entry.setting?.kind.rawValue ?? 0
+        documentation = request.includeDocumentation ? entry.setting?.documentation : nil
+        guard request.includeSynonyms else { return }
+        synonyms = entry.synonyms.map {
+            var synonym = DescribeConfigsResponse.DescribeConfigsSynonym()
+            synonym.name = $0.name
+            synonym.value = isSensitive ? nil : $0.value
+            synonym.source = $0.source.rawValue
+            return synonym
+        }
+    }
+}

@@ -1,0 +1,89 @@
+internal import Bytes
+internal import Controller
+internal import LogManager
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Replicas
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import WireMessages
+
+/// The handler for AlterReplicaLogDirs (v1 and v2), which moves replicas between the log directories of this broker
+/// (KIP-113). It responds when the moves have started. DescribeLogDirs reports their progress.
+///
+/// For a replica that this broker does not host yet the request returns an error, and the broker records the directory
+/// in which to create it.
+enum AlterReplicaLogDirsHandler {
+    private struct Move: Sendable {
+        let name: TopicPartition
+        let target: LogDirectoryHandle?
+    }
+
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let request: AlterReplicaLogDirsRequest = try scope.request()
+        let (exchange, shard) = (scope.exchange, scope.shard)
+        var items: [PartitionQuery<Move, (TopicPartition, ErrorCode)>.Item] = []
+        for directory in request.dirs {
+            let target = shard.replicaManager.storage.directory(at: directory.path)
+            for topic in directory.topics {
+                let id = shard.context.image.topicID(named: topic.name)
+                for partition in topic.partitions {
+                    items.append(
+                        .init(
+                            key: id.map { PartitionKey($0, partition) },
+                            question: Move(
+                                name: TopicPartition(topic.name, partition), target: target)))
+                }
+            }
+        }
+        PartitionQuery.run(on: shard.replicaManager, items) { move in
+            prefer(move, in: shard.replicaManager.storage)
+            return (move.name, .unknownTopicOrPartition)
+        } ask: { replicaManager, key, move in
+            let error = replicaManager.move(key, to: move.target)
+            if error == .replicaNotAvailable { prefer(move, in: replicaManager.storage) }
+            return (move.name, error)
+        } finish: { answers in
+            exchange.respond(response(answers))
+        }
+    }
+
+    private static func prefer(_ move: Move, in storage: BrokerStorage) {
+        guard let target = move.target, TopicName.fault(in: move.name.topic) == nil else { return }
+        storage.prefer(target, for: move.name)
+    }
+
+    private static func response(
+        _ answers: [(TopicPartition, ErrorCode)]
+    ) -> AlterReplicaLogDirsResponse {
+        var response = AlterReplicaLogDirsResponse()
+        for (name, error) in answers {
+            if response.results.last?.topicName != name.topic {
+                var topic = AlterReplicaLogDirsResponse.AlterReplicaLogDirTopicResult()
+                topic.topicName = name.topic
+                response.results.append(topic)
+            }
+            var partition = AlterReplicaLogDirsResponse.AlterReplicaLogDirPartitionResult()
+            partition.partitionIndex = name.partition
+            partition.errorCode = error
+            response.results[response.results.count - 1].partitions.append(partition)
+        }
+        return response
+    }
+}
+
+extension ReplicaManager {
+    /// Starts moving a replica that this shard owns to the log directory `target`.
+    fileprivate func move(_ key: PartitionKey, to target: LogDirectoryHandle?) -> ErrorCode {
+        guard let target else { return .logDirNotFound }
+        guard !target.isOffline else { return .kafkaStorageError }
+        guard let partition = partitions[key] else { return .replicaNotAvailable }
+        guard !partition.isOffline else { return .kafkaStorageError }
+        // A full directory is a valid target only if the replica is already in it.
+        guard !target.isFull || target === partition.directory else { return .kafkaStorageError }
+        partition.move(to: target)
+        return .none
+    }
+}

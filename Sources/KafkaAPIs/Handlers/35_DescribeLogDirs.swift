@@ -1,0 +1,118 @@
+internal import Bytes
+internal import LogManager
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Replicas
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import WireMessages
+
+/// The handler for DescribeLogDirs (v1 to v5), which returns this broker's log directories and their replicas
+/// (KIP-113).
+///
+/// - v4: returns the total and usable bytes of each directory (KIP-827).
+/// - v5: returns whether a directory is cordoned (KIP-1066). This handler always reports false.
+enum DescribeLogDirsHandler {
+    typealias Directory = DescribeLogDirsResponse.DescribeLogDirsResult
+
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let request: DescribeLogDirsRequest = try scope.request()
+        let (exchange, shard) = (scope.exchange, scope.shard)
+        let wanted = request.topics.map { topics in
+            Set(
+                topics.flatMap { topic in topic.partitions.map { TopicPartition(topic.topic, $0) } }
+            )
+        }
+        let storage = shard.replicaManager.storage
+        var replicas: [ReplicaSize] = []
+        var spaces: [DirectorySpace] = []
+        let both = Gather<Bool>(count: 2) { _ in
+            var response = DescribeLogDirsResponse()
+            response.results = zip(storage.directories, spaces).map { directory, space in
+                result(of: directory, space, replicas.filter { $0.path == directory.path })
+            }
+            exchange.respond(response)
+        }
+        let gather = Gather<[ReplicaSize]>(count: shard.peers.count) { lists in
+            replicas = lists.flatMap(\.self).sorted { $0.order < $1.order }
+            both.take(0, true)
+        }
+        let bound = LoopBound(gather, on: shard.context.loop)
+        for (index, peer) in shard.peers.enumerated() {
+            peer.run { shard in
+                let sizes = shard.replicaManager.replicaSizes(of: wanted)
+                bound.run { $0.take(index, sizes) }
+            }
+        }
+        SpaceMeasurement.run(
+            of: storage.directories, on: shard.context.loop, shard.context.node.world.fileSystem
+        ) { measured in
+            spaces = measured
+            both.take(1, true)
+        }
+    }
+
+    private static func result(
+        of directory: LogDirectoryHandle, _ space: DirectorySpace, _ replicas: [ReplicaSize]
+    ) -> Directory {
+        var result = Directory()
+        result.logDir = directory.path
+        guard !directory.isOffline else {
+            result.errorCode = .kafkaStorageError
+            return result
+        }
+        result.totalBytes = space.total
+        result.usableBytes = space.usable
+        for replica in replicas {
+            if result.topics.last?.name != replica.name.topic {
+                var topic = DescribeLogDirsResponse.DescribeLogDirsTopic()
+                topic.name = replica.name.topic
+                result.topics.append(topic)
+            }
+            var partition = DescribeLogDirsResponse.DescribeLogDirsPartition()
+            partition.partitionIndex = replica.name.partition
+            partition.partitionSize = replica.size
+            partition.offsetLag = replica.lag
+            partition.isFutureKey = replica.isFuture
+            result.topics[result.topics.count - 1].partitions.append(partition)
+        }
+        return result
+    }
+}
+
+/// The size and lag of one replica in one log directory.
+struct ReplicaSize: Sendable {
+    let name: TopicPartition
+    /// The path of the log directory.
+    let path: String
+    let size: Int64
+    /// For a current replica, the number of offsets by which its log end offset trails the high watermark. For a future
+    /// replica, the number by which it trails the current replica.
+    let lag: Int64
+    var isFuture = false
+
+    var order: (TopicPartition, Int) { (name, isFuture ? 1 : 0) }
+}
+
+extension ReplicaManager {
+    /// Returns the sizes of this shard's online replicas, limited to `wanted` unless that is nil.
+    func replicaSizes(of wanted: Set<TopicPartition>?) -> [ReplicaSize] {
+        var sizes: [ReplicaSize] = []
+        for partition in partitions.values where !partition.isOffline {
+            guard wanted?.contains(partition.name) != false else { continue }
+            let lag = max(0, partition.highWatermark - partition.log.logEndOffset)
+            sizes.append(
+                ReplicaSize(
+                    name: partition.name, path: partition.directory.path, size: partition.log.size,
+                    lag: lag))
+            guard let future = partition.future, future.renewal == nil else { continue }
+            sizes.append(
+                ReplicaSize(
+                    name: partition.name, path: future.directory.path, size: future.log.size,
+                    lag: future.lag, isFuture: true))
+        }
+        return sizes
+    }
+}

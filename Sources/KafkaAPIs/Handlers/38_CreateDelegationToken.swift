@@ -1,0 +1,110 @@
+internal import Bytes
+internal import Controller
+internal import Cryptography
+internal import InternalRecords
+internal import KRaftServer
+internal import Model
+internal import Ports
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import WireMessages
+
+/// The handler for CreateDelegationToken (v1 to v3, KIP-48). It runs on the active controller.
+///
+/// - v3: can create a token for another user (KIP-373).
+enum CreateDelegationTokenHandler {
+    typealias Request = CreateDelegationTokenRequest
+    typealias Response = CreateDelegationTokenResponse
+
+    /// Validates the request and returns an error response, or nil if it is valid. As with all forwarded requests, a
+    /// broker leaves the ACL checks to the controller.
+    @Sendable static func refusal(of request: Request, _ scope: RequestScope) -> Response? {
+        let asked = Asked(request, scope.exchange)
+        guard scope.exchange.mayHandleTokens else {
+            return asked.refused(.delegationTokenRequestNotAllowed)
+        }
+        guard scope.exchange.listener.kind == .controller else { return nil }
+        if asked.owner.text != asked.requester.text, let access = scope.access,
+            !access.may(.createTokens, .user, asked.owner.text)
+        {
+            return asked.refused(.delegationTokenAuthorizationFailed)
+        }
+        let types = [asked.owner.type] + request.renewers.map(\.principalType)
+        return types.allSatisfy { $0 == "User" } ? nil : asked.refused(.invalidPrincipalType)
+    }
+
+    @Sendable static func handler(for scope: RequestScope) -> ControllerAPIs.Handler<Request> {
+        let exchange = scope.exchange
+        let node = scope.shard.context.node
+        return { request, _, driver, answer in
+            let asked = Asked(request, exchange)
+            let token = NewToken(
+                id: Identifier(UUID.random { node.world.entropy.next() }.description),
+                owner: asked.owner.text,
+                requester: asked.requester.text,
+                renewers: request.renewers.map { "\($0.principalType):\($0.principalName)" },
+                lifetime: request.maxLifetimeMs > 0 ? .milliseconds(request.maxLifetimeMs) : nil)
+            let signature: SharedBytes
+            do throws(CryptographyError) {
+                signature = try node.tokenKeys?.signature(ofToken: token.id) ?? .empty
+            } catch {
+                return answer(asked.refused(.unknownServerError))
+            }
+            driver.decide { controller, _ throws(ControllerError) in
+                try controller.createToken(token, at: driver.loop.wallTime)
+            } completion: { outcome in
+                switch outcome {
+                case .success(let record): answer(asked.issued(record, signature))
+                case .failure(let error): answer(asked.refused(error.code))
+                }
+            }
+        }
+    }
+
+    /// The owner and the requester of a token, which every response includes.
+    private struct Asked {
+        let owner: Principal
+        let requester: Principal
+        let version: Int16
+
+        init(_ request: Request, _ exchange: Exchange) {
+            requester = Principal(exchange.principal)
+            version = exchange.version
+            let name = request.ownerPrincipalName ?? ""
+            owner =
+                name.isEmpty
+                ? requester : Principal(type: request.ownerPrincipalType ?? "", name: name)
+        }
+
+        func refused(_ error: ErrorCode) -> Response {
+            var response = Response()
+            response.errorCode = error
+            (response.principalType, response.principalName) = (owner.type, owner.name)
+            if version >= 3 {
+                response.tokenRequesterPrincipalType = requester.type
+                response.tokenRequesterPrincipalName = requester.name
+            }
+            response.issueTimestampMs = Timestamp.none.rawValue
+            response.expiryTimestampMs = Timestamp.none.rawValue
+            response.maxTimestampMs = Timestamp.none.rawValue
+            return response
+        }
+
+        func issued(_ token: DelegationTokenRecord, _ signature: SharedBytes) -> Response {
+            var response = refused(.none)
+            response.issueTimestampMs = token.issueTimestamp
+            response.expiryTimestampMs = token.expirationTimestamp
+            response.maxTimestampMs = token.maxTimestamp
+            response.tokenID = token.tokenID
+            response.hmac = signature
+            return response
+        }
+    }
+}
+
+extension Exchange {
+    /// Whether the client may use the delegation token APIs (KIP-48). Anonymous clients may not. Neither may clients
+    /// that authenticated with a token, because they could extend their access indefinitely.
+    var mayHandleTokens: Bool { principal != AccessRule.anonymous && !isByToken }
+}

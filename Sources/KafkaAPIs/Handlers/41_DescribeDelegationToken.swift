@@ -1,0 +1,88 @@
+internal import Bytes
+internal import Cryptography
+internal import InternalRecords
+internal import Metadata
+internal import Model
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import WireMessages
+
+/// The handler for DescribeDelegationToken (v1 to v3, KIP-48). It returns the tokens that the client owns, requested or
+/// may renew, and those that ACLs let it describe. The response includes the HMACs, so a client can authenticate with
+/// any token that it can describe.
+///
+/// - v3: returns the requester of each token (KIP-373).
+enum DescribeDelegationTokenHandler {
+    typealias Request = DescribeDelegationTokenRequest
+    typealias Response = DescribeDelegationTokenResponse
+
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let request: Request = try scope.request()
+        let exchange = scope.exchange
+        guard exchange.mayHandleTokens else {
+            exchange.respond(refused(.delegationTokenRequestNotAllowed))
+            return
+        }
+        guard let keys = scope.shard.context.node.tokenKeys else {
+            exchange.respond(refused(.delegationTokenAuthDisabled))
+            return
+        }
+        let access = scope.access
+        let owners = request.owners?.map { Identifier("\($0.principalType):\($0.principalName)") }
+        scope.respondFromImage { image -> Response in
+            let shown = image.allDelegationTokens.filter { token in
+                guard owners?.contains(where: token.concerns) != false else { return false }
+                return token.concerns(exchange.principal) || access?.shows(token) != false
+            }
+            do throws(CryptographyError) {
+                var response = Response()
+                for token in shown {
+                    let signature = try keys.signature(ofToken: token.tokenID)
+                    response.tokens.append(.init(token, signature, version: exchange.version))
+                }
+                return response
+            } catch {
+                return refused(.unknownServerError)
+            }
+        }
+    }
+
+    private static func refused(_ error: ErrorCode) -> Response {
+        var response = Response()
+        response.errorCode = error
+        return response
+    }
+}
+
+extension Access {
+    /// Whether ACLs allow the client to describe another user's token.
+    fileprivate func shows(_ token: DelegationTokenRecord) -> Bool {
+        isAllowed(.describe, .delegationToken, token.tokenID)
+            || isAllowed(.describeTokens, .user, token.owner)
+    }
+}
+
+extension DescribeDelegationTokenResponse.DescribedDelegationToken {
+    fileprivate init(
+        _ token: DelegationTokenRecord, _ signature: SharedBytes, version: Int16
+    ) {
+        self.init()
+        let owner = Principal(token.owner)
+        (principalType, principalName) = (owner.type, owner.name)
+        if version >= 3 {
+            let requester = Principal(token.requester)
+            tokenRequesterPrincipalType = requester.type
+            tokenRequesterPrincipalName = requester.name
+        }
+        issueTimestamp = token.issueTimestamp
+        expiryTimestamp = token.expirationTimestamp
+        maxTimestamp = token.maxTimestamp
+        tokenID = token.tokenID
+        hmac = signature
+        renewers = token.renewers.map {
+            let renewer = Principal($0)
+            return .init(principalType: renewer.type, principalName: renewer.name)
+        }
+    }
+}

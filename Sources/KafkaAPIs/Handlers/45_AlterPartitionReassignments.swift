@@ -1,0 +1,57 @@
+internal import Controller
+internal import KRaftServer
+internal import Model
+internal import WireMessages
+
+/// The handler for AlterPartitionReassignments (v0 and v1), which starts or cancels reassignments (KIP-455). It runs on
+/// the active controller.
+///
+/// - v1: the request can forbid changes to the replication factor (KIP-860).
+enum AlterPartitionReassignmentsHandler {
+    static func handle(
+        _ request: AlterPartitionReassignmentsRequest, version: Int16, _ driver: ControllerDriver,
+        answer: @escaping (AlterPartitionReassignmentsResponse) -> Void
+    ) {
+        let wishes = request.topics.flatMap { topic in
+            topic.partitions.map { partition in
+                Reassignment(
+                    TopicPartition(topic.name, partition.partitionIndex),
+                    to: partition.replicas.map { $0.map { BrokerID($0) } })
+            }
+        }
+        let mayChangeFactor = request.allowReplicationFactorChange
+        driver.decide(patience: Duration(patienceMs: request.timeoutMs)) { controller, _ in
+            controller.reassign(wishes, mayChangeFactor: mayChangeFactor)
+        } completion: { outcome in
+            var response = AlterPartitionReassignmentsResponse()
+            response.allowReplicationFactorChange = mayChangeFactor
+            switch outcome {
+            case .success(let results): response.responses = shown(results, in: request)
+            case .failure(let error):
+                response.errorCode = error.code
+                response.errorMessage = error.message
+            }
+            answer(response)
+        }
+    }
+
+    /// Groups the results by topic, in the order of the request.
+    private static func shown(
+        _ results: [ReassignmentResult], in request: AlterPartitionReassignmentsRequest
+    ) -> [AlterPartitionReassignmentsResponse.ReassignableTopicResponse] {
+        var next = results.makeIterator()
+        return request.topics.map { topic in
+            var shown = AlterPartitionReassignmentsResponse.ReassignableTopicResponse()
+            shown.name = topic.name
+            for _ in topic.partitions {
+                guard let result = next.next() else { break }
+                var line = AlterPartitionReassignmentsResponse.ReassignablePartitionResponse()
+                line.partitionIndex = result.partition.partition
+                line.errorCode = result.error?.code ?? .none
+                line.errorMessage = result.error?.message
+                shown.partitions.append(line)
+            }
+            return shown
+        }
+    }
+}

@@ -1,0 +1,39 @@
+internal import Controller
+internal import KRaftServer
+internal import Metadata
+internal import Model
+internal import WireMessages
+
+/// The handler for AlterClientQuotas (v0 and v1), which sets or removes client quotas (KIP-546). It runs on the active
+/// controller.
+enum AlterClientQuotasHandler {
+    static func handle(
+        _ request: AlterClientQuotasRequest, version: Int16, _ driver: ControllerDriver,
+        answer: @escaping (AlterClientQuotasResponse) -> Void
+    ) {
+        let alterations = request.entries.map { entry in
+            QuotaAlteration(
+                entry.entity.map { QuotaEntity.Part(type: $0.entityType, name: $0.entityName) },
+                entry.ops.map { (key: $0.key, value: $0.remove ? nil : $0.value) })
+        }
+        driver.decide { controller, _ in
+            controller.alterQuotas(alterations, validateOnly: request.validateOnly)
+        } completion: { outcome in
+            var response = AlterClientQuotasResponse()
+            for (index, entry) in request.entries.enumerated() {
+                let error = outcome.refusal ?? outcome.value?[index]
+                var shown = AlterClientQuotasResponse.EntryData()
+                shown.errorCode = error?.code ?? .none
+                shown.errorMessage = error?.message
+                shown.entity = entry.entity.map { part in
+                    var data = AlterClientQuotasResponse.EntityData()
+                    data.entityType = part.entityType
+                    data.entityName = part.entityName
+                    return data
+                }
+                response.entries.append(shown)
+            }
+            answer(response)
+        }
+    }
+}

@@ -1,0 +1,48 @@
+internal import Bytes
+internal import InternalRecords
+internal import Metadata
+internal import Model
+internal import RequestDispatch
+internal import WireMessages
+
+/// The handler for DescribeUserScramCredentials (v0), which returns the mechanism and iteration count of each user's
+/// credentials, but no salts or keys (KIP-554).
+enum DescribeUserScramCredentialsHandler {
+    typealias Request = DescribeUserScramCredentialsRequest
+    typealias Response = DescribeUserScramCredentialsResponse
+
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let request: Request = try scope.request()
+        scope.respondFromImage { response(to: request, $0) }
+    }
+
+    static func response(to request: Request, _ image: MetadataImage) -> Response {
+        var found: [Identifier: [Response.CredentialInfo]] = [:]
+        for (key, record) in image.scramCredentials {
+            found[key.user, default: []].append(
+                .init(mechanism: key.mechanism, iterations: record.iterations))
+        }
+        let named = request.users?.map(\.name) ?? []
+        let users = Set(named.isEmpty ? Array(found.keys) : named)
+        let counts = Dictionary(named.map { ($0, 1) }, uniquingKeysWith: +)
+        var response = Response()
+        response.results = users.sorted().map { user in
+            var result = Response.DescribeUserScramCredentialsResult()
+            result.user = user
+            if counts[user, default: 1] > 1 {
+                result.errorCode = .duplicateResource
+                result.errorMessage =
+                    "Cannot describe SCRAM credentials for the same user twice in a single request: "
+                    + user.text
+            } else if let infos = found[user] {
+                result.credentialInfos = infos
+            } else {
+                result.errorCode = .resourceNotFound
+                result.errorMessage =
+                    "Attempt to describe a user credential that does not exist: \(user)"
+            }
+            return result
+        }
+        return response
+    }
+}

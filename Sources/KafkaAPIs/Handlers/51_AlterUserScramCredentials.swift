@@ -1,0 +1,76 @@
+internal import Bytes
+internal import Controller
+internal import Cryptography
+internal import InternalRecords
+internal import KRaftServer
+internal import Metadata
+internal import Model
+internal import RequestDispatch
+internal import WireMessages
+
+/// The handler for AlterUserScramCredentials (v0), which sets or deletes SCRAM credentials (KIP-554). It runs on the
+/// active controller, which stores the keys derived from a salted password and never the salted password itself.
+enum AlterUserScramCredentialsHandler {
+    typealias Request = AlterUserScramCredentialsRequest
+    typealias Response = AlterUserScramCredentialsResponse
+
+    /// The maximum number of credential changes in one request.
+    static let alterationsMax = 1_000
+
+    static func handle(
+        _ request: Request, version: Int16, _ driver: ControllerDriver,
+        answer: @escaping (Response) -> Void
+    ) {
+        // Limit the changes, because each one computes two digests on the metadata loop and delays other requests.
+        guard request.deletions.count + request.upsertions.count <= alterationsMax else {
+            answer(
+                Response.refused(
+                    request, .policyViolation,
+                    "A request may change \(alterationsMax) credentials at most."))
+            return
+        }
+        let alterations: [ScramAlteration]
+        do throws(CryptographyError) {
+            alterations = try self.alterations(request)
+        } catch {
+            answer(Response.refused(request, .unknownServerError, error.description))
+            return
+        }
+        driver.decide { controller, _ in
+            controller.alterScramCredentials(alterations)
+        } completion: { outcome in
+            if let refusal = outcome.refusal {
+                answer(Response.refused(request, refusal.code, refusal.message))
+                return
+            }
+            var response = Response()
+            response.results = (outcome.value ?? []).map { user, error in
+                .init(user: user, errorCode: error?.code ?? .none, errorMessage: error?.message)
+            }
+            answer(response)
+        }
+    }
+
+    private static func alterations(
+        _ request: Request
+    ) throws(CryptographyError) -> [ScramAlteration] {
+        var alterations = request.deletions.map {
+            ScramAlteration.remove(ScramKey(user: $0.name, mechanism: $0.mechanism))
+        }
+        for credential in request.upsertions {
+            var record = UserScramCredentialRecord()
+            record.name = credential.name
+            record.mechanism = credential.mechanism
+            record.iterations = credential.iterations
+            record.salt = credential.salt.detached()
+            // An unknown mechanism gets no keys here. The controller rejects it.
+            if let mechanism = ScramMechanism(rawValue: credential.mechanism) {
+                let keys = try mechanism.keys(ofSaltedPassword: credential.saltedPassword)
+                record.storedKey = keys.storedKey
+                record.serverKey = keys.serverKey
+            }
+            alterations.append(.set(record))
+        }
+        return alterations
+    }
+}

@@ -1,0 +1,55 @@
+internal import Controller
+internal import KRaftServer
+internal import Metadata
+internal import Model
+internal import WireMessages
+
+/// The handler for BrokerRegistration (v0 to v4), with which a starting broker registers with the active controller
+/// (KIP-631).
+///
+/// - v1: adds the ZooKeeper migration flag. The handler rejects brokers that set it.
+/// - v2: adds the broker's log directories (KIP-858).
+/// - v3: adds the previous broker epoch, to detect an unclean shutdown (KIP-966).
+enum BrokerRegistrationHandler {
+    static func handle(
+        _ request: BrokerRegistrationRequest, version: Int16, _ driver: ControllerDriver,
+        answer: @escaping (BrokerRegistrationResponse) -> Void
+    ) {
+        guard let enrollment = enrollment(request) else {
+            var response = BrokerRegistrationResponse()
+            response.errorCode = .invalidRequest
+            answer(response)
+            return
+        }
+        let nextOffset = driver.nextOffset
+        driver.decide { controller, now throws(ControllerError) in
+            try controller.registerBroker(enrollment, nextOffset: nextOffset, now: now)
+        } completion: { outcome in
+            var response = BrokerRegistrationResponse()
+            switch outcome {
+            case .success(let epoch): response.brokerEpoch = epoch.rawValue
+            case .failure(let error): response.errorCode = error.code
+            }
+            answer(response)
+        }
+    }
+
+    private static func enrollment(
+        _ request: BrokerRegistrationRequest
+    ) -> BrokerEnrollment? {
+        guard request.brokerID >= 0, !request.isMigratingZkBroker else { return nil }
+        let endpoints = request.listeners.compactMap {
+            Endpoint(told: $0.name, $0.host, $0.port, $0.securityProtocol)
+        }
+        let features = request.features.compactMap {
+            FeatureRange(told: $0.name, $0.minSupportedVersion, $0.maxSupportedVersion)
+        }
+        guard endpoints.count == request.listeners.count else { return nil }
+        guard features.count == request.features.count else { return nil }
+        return BrokerEnrollment(
+            broker: BrokerID(request.brokerID), clusterID: request.clusterID,
+            incarnationID: request.incarnationID, endpoints: endpoints, features: features,
+            rack: request.rack, directories: request.logDirs.map { DirectoryID($0) },
+            previousEpoch: BrokerEpoch(request.previousBrokerEpoch))
+    }
+}

@@ -1,0 +1,34 @@
+internal import Controller
+internal import KRaftServer
+internal import Model
+internal import WireMessages
+
+/// The handler for BrokerHeartbeat (v0 to v2), with which a broker renews its session with the active controller
+/// (KIP-631).
+///
+/// - v1: adds the offline log directories (KIP-858).
+/// - v2: adds the cordoned log directories (KIP-1066).
+enum BrokerHeartbeatHandler {
+    static func handle(
+        _ request: BrokerHeartbeatRequest, version: Int16, _ driver: ControllerDriver,
+        answer: @escaping (BrokerHeartbeatResponse) -> Void
+    ) {
+        let beat = BrokerHeartbeat(
+            broker: BrokerID(request.brokerID), epoch: BrokerEpoch(request.brokerEpoch),
+            metadataOffset: Offset(request.currentMetadataOffset), wantsFence: request.wantFence,
+            wantsShutdown: request.wantShutDown,
+            offlineDirectories: request.offlineLogDirs.map { DirectoryID($0) },
+            cordonedDirectories: request.cordonedLogDirs.map { $0.map { DirectoryID($0) } })
+        driver.heartbeat(beat) { outcome in
+            var response = BrokerHeartbeatResponse()
+            switch outcome {
+            case .success(let reply):
+                response.isCaughtUp = reply.isCaughtUp
+                response.isFenced = reply.isFenced
+                response.shouldShutDown = reply.mayStop
+            case .failure(let error): response.errorCode = error.code
+            }
+            answer(response)
+        }
+    }
+}

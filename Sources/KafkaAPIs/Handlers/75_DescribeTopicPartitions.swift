@@ -1,0 +1,122 @@
+internal import Bytes
+internal import Configuration
+internal import Controller
+internal import Metadata
+internal import Model
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import WireMessages
+
+/// The handler for DescribeTopicPartitions (v0), which describes topics in name order, paginated by partition
+/// (KIP-966).
+enum DescribeTopicPartitionsHandler {
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let request: DescribeTopicPartitionsRequest = try scope.request()
+        let shard = scope.shard
+        let limit = min(
+            max(Int(request.responsePartitionLimit), 1),
+            shard.context.brokerSettings.int("max.request.partition.size.limit"))
+        let access = scope.access
+        var page = Page(
+            shard: shard, listener: scope.exchange.listener.name, access: access, room: limit)
+        var denied: [DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic] = []
+        let start = request.cursor
+        if request.topics.isEmpty {
+            shard.context.image.forEachTopic(from: start?.topicName) {
+                guard page.response.nextCursor == nil, access.canSee(.topic, $0.name) else {
+                    return
+                }
+                page.add($0, from: start)
+            }
+        } else {
+            for name in Set(request.topics.map(\.name)).sorted() {
+                if let start, name < start.topicName { continue }
+                if !access.mayDescribe(topic: name) {
+                    denied.append(.init(errorCode: .topicAuthorizationFailed, name: name))
+                } else if let topic = shard.context.image.topic(named: name) {
+                    page.add(topic, from: start)
+                } else {
+                    page.addMissing(name)
+                }
+            }
+        }
+        page.response.topics += denied
+        scope.exchange.respond(page.response)
+    }
+
+    private struct Page {
+        let shard: Shard
+        let listener: String
+        let access: Access?
+        var room: Int
+        var response = DescribeTopicPartitionsResponse()
+
+        mutating func addMissing(_ name: Identifier) {
+            guard response.nextCursor == nil else { return }
+            var missing = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic()
+            missing.name = name
+            missing.errorCode =
+                TopicName.fault(in: name) == nil ? .unknownTopicOrPartition : .invalidTopicException
+            missing.topicAuthorizedOperations = access.operations(onTopic: name)
+            response.topics.append(missing)
+        }
+
+        mutating func add(
+            _ topic: TopicImage, from start: DescribeTopicPartitionsRequest.Cursor?
+        ) {
+            guard response.nextCursor == nil else { return }
+            let first = start.map { $0.topicName == topic.name ? $0.partitionIndex : 0 } ?? 0
+            guard room > 0 else {
+                turn(at: topic.name, first)
+                return
+            }
+            var shown = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic()
+            shown.name = topic.name
+            shown.topicID = topic.id.uuid
+            shown.isInternal = InternalTopics.contains(topic.name)
+            shown.topicAuthorizedOperations = access.operations(onTopic: topic.name)
+            topic.forEachPartition { number, partition in
+                guard number >= first, response.nextCursor == nil else { return }
+                guard room > 0 else {
+                    turn(at: topic.name, number)
+                    return
+                }
+                room -= 1
+                shown.partitions.append(self.partition(number, partition))
+            }
+            response.topics.append(shown)
+        }
+
+        private mutating func turn(at topic: Identifier, _ partition: Int32) {
+            var cursor = DescribeTopicPartitionsResponse.Cursor()
+            cursor.topicName = topic
+            cursor.partitionIndex = partition
+            response.nextCursor = cursor
+        }
+
+        private func partition(
+            _ number: Int32, _ partition: PartitionImage
+        ) -> DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponsePartition {
+            var shown =
+                DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponsePartition()
+            shown.partitionIndex = number
+            shown.leaderID = partition.leader?.rawValue ?? -1
+            shown.leaderEpoch = partition.leaderEpoch.rawValue
+            shown.replicaNodes = partition.replicas.map(\.rawValue)
+            shown.isrNodes = partition.isr.map(\.rawValue)
+            shown.eligibleLeaderReplicas = partition.eligibleLeaderReplicas.map(\.rawValue)
+            shown.lastKnownElr = partition.lastKnownELR.map(\.rawValue)
+            shown.offlineReplicas = shard.context.offlineReplicas(of: partition).map(\.rawValue)
+            let isReachable = partition.leader.map {
+                shard.context.image.endpoint(of: $0, on: listener) != nil
+            }
+            if isReachable == nil {
+                shown.errorCode = .leaderNotAvailable
+            } else if isReachable == false {
+                shown.errorCode = .listenerNotFound
+            }
+            return shown
+        }
+    }
+}

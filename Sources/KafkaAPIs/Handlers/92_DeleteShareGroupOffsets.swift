@@ -1,0 +1,52 @@
+internal import Bytes
+internal import Coordinators
+internal import Groups
+internal import Metadata
+internal import Model
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import WireMessages
+
+/// The handler for DeleteShareGroupOffsets (v0), which deletes an empty share group's offsets for the given topics
+/// (KIP-932).
+enum DeleteShareGroupOffsetsHandler {
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let wire: DeleteShareGroupOffsetsRequest = try scope.request()
+        let exchange = scope.exchange
+        let image = scope.shard.context.image
+        guard scope.shard.context.servesShareGroups else {
+            exchange.respond(response(.error(.unsupportedVersion), wire, image))
+            return
+        }
+        scope.shard.coordinatorManager.coordinate(wire.groupID) { error in
+            exchange.respond(response(.error(error), wire, image))
+        } _: { coordinator in
+            coordinator.handle(wire.groupID) { reply in
+                exchange.respond(response(reply, wire, image))
+            } _: { mind, ticket, now, time in
+                mind.deleteOffsets(
+                    ofShare: wire.groupID, wire.topics.map(\.topicName), ticket, now: now,
+                    time: time)
+            }
+        }
+    }
+
+    private static func response(
+        _ reply: GroupReply, _ wire: DeleteShareGroupOffsetsRequest, _ image: MetadataImage
+    ) -> DeleteShareGroupOffsetsResponse {
+        let codes = OffsetCodes(reply)
+        var response = DeleteShareGroupOffsetsResponse()
+        response.errorCode = codes.all
+        response.errorMessage = codes.message
+        guard codes.all == .none else { return response }
+        response.responses = wire.topics.enumerated().map { index, topic in
+            let id = image.topicID(named: topic.topicName)
+            let isUnread = id != nil && codes[index] == .unknownTopicOrPartition
+            return .init(
+                topicName: topic.topicName, topicID: (id ?? .zero).uuid, errorCode: codes[index],
+                errorMessage: isUnread ? "There is no offset information to delete." : nil)
+        }
+        return response
+    }
+}

@@ -1,0 +1,51 @@
+internal import Model
+internal import Ports
+internal import Replicas
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+
+/// The connection's handle on a fetch request that is served by another event loop, the one that holds its session.
+///
+/// Lives on the connection's loop. Work posted to a loop keeps its order, so the session receives the requests of one
+/// connection in order, and an interruption never overtakes its request.
+final class ForwardedFetch: ParkedFetch {
+    /// The part that lives on the session's loop.
+    private final class Remote {
+        var operation: FetchOperation?
+    }
+
+    private(set) var isAnswered = false
+    private let remote: LoopBound<Remote>
+
+    /// Starts a fetch on `owner`.
+    ///
+    /// - Parameter begin: runs on the loop of `owner` and returns the operation if it has to wait. It calls `completed`
+    ///   once, with the throttle time of the response.
+    init(
+        to owner: LoopBound<Shard>, from connection: ClientConnection?, on loop: any Loop,
+        begin:
+            @escaping @Sendable (Shard, _ completed: @escaping (Duration) -> Void) ->
+            FetchOperation?
+    ) {
+        let remote = LoopBound(Remote(), on: owner.loop)
+        self.remote = remote
+        let local = LoopBound((self, connection), on: loop)
+        owner.postGathered { shard in
+            remote.take().operation = begin(shard) { throttleTime in
+                local.postGathered { fetch, connection in
+                    fetch.isAnswered = true
+                    connection?.mute(for: throttleTime)
+                }
+            }
+        }
+    }
+
+    func interrupt() {
+        guard !isAnswered else { return }
+        remote.postGathered { $0.operation?.interrupt() }
+    }
+
+    /// The session's cache ends the operation, on its own loop.
+    func processEnded() {}
+}

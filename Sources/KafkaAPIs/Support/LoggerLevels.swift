@@ -1,0 +1,106 @@
+internal import Configuration
+internal import Model
+internal import RequestDispatch
+internal import ServerCore
+internal import Telemetry
+internal import WireMessages
+
+/// The log levels of a node, exposed as BROKER_LOGGER configs (KIP-412). Changes are local to the node. They are not
+/// stored in the metadata log and are lost on restart.
+enum LoggerLevels {
+    private static let resourceType: Int8 = 8
+    /// The config source DYNAMIC_BROKER_LOGGER_CONFIG, which is reported for every level.
+    private static let source: Int8 = 6
+
+    static func described(_ logging: Logging) -> [DescribeConfigsResponse
+        .DescribeConfigsResourceResult]
+    {
+        logging.levels.map { logger in
+            var result = DescribeConfigsResponse.DescribeConfigsResourceResult()
+            result.name = logger.name
+            result.value = logger.level.name
+            result.configSource = source
+            return result
+        }
+    }
+
+    /// Applies the log level changes in `request` and returns the response. Returns nil if it has no logger resources.
+    static func altered(
+        _ request: IncrementalAlterConfigsRequest, _ scope: RequestScope
+    ) -> IncrementalAlterConfigsResponse? {
+        guard request.resources.contains(where: { $0.resourceType == resourceType }) else {
+            return nil
+        }
+        let mayAlter = scope.access?.may(.alterConfigs) ?? true
+        var response = IncrementalAlterConfigsResponse()
+        response.responses = request.resources.map { resource in
+            var result = IncrementalAlterConfigsResponse.AlterConfigsResourceResponse()
+            result.resourceType = resource.resourceType
+            result.resourceName = resource.resourceName
+            result.errorMessage = nil
+            do throws(Refusal) {
+                let levels = try levels(resource, scope.shard.context.node, mayAlter: mayAlter)
+                if !request.validateOnly {
+                    for (name, level) in levels { scope.shard.context.node.logging.setLevel(name, level) }
+                }
+            } catch {
+                result.errorCode = error.code
+                result.errorMessage = error.reason
+            }
+            return result
+        }
+        return response
+    }
+
+    private struct Refusal: Error {
+        let code: ErrorCode
+        let reason: String
+    }
+
+    /// Validates and returns the requested levels. A nil level removes the logger's override.
+    private static func levels(
+        _ resource: IncrementalAlterConfigsRequest.AlterConfigsResource, _ node: Node,
+        mayAlter: Bool
+    ) throws(Refusal) -> [(name: String, level: LogLevel?)] {
+        let id = Identifier(node: node.configuration.nodeID)
+        guard resource.resourceType == resourceType else {
+            throw Refusal(
+                code: .invalidRequest,
+                reason: "levels of loggers are changed by a request of their own")
+        }
+        guard mayAlter else {
+            throw Refusal(code: .clusterAuthorizationFailed, reason: "Authorization failed.")
+        }
+        guard resource.resourceName == id else {
+            throw Refusal(
+                code: .invalidRequest,
+                reason: "node \(id) was asked for the loggers of node \(resource.resourceName)")
+        }
+        let known = Set(node.logging.levels.map(\.name))
+        var levels: [(name: String, level: LogLevel?)] = []
+        for config in resource.configs {
+            guard known.contains(config.name) else {
+                throw Refusal(code: .invalidConfig, reason: "Logger \(config.name) does not exist!")
+            }
+            switch config.configOperation {
+            case 0:
+                guard let level = LogLevel(name: config.value ?? "") else {
+                    let all = LogLevel.allCases.map(\.name).joined(separator: ", ")
+                    throw Refusal(
+                        code: .invalidConfig,
+                        reason:
+                            "Cannot set the log level of \(config.name) to \(config.value ?? "null"): "
+                            + "it is none of \(all)")
+                }
+                levels.append((config.name, level))
+            case 1:
+                levels.append((config.name, nil))
+            default:
+                throw Refusal(
+                    code: .invalidRequest,
+                    reason: "a log level can be set and deleted, nothing else")
+            }
+        }
+        return levels
+    }
+}

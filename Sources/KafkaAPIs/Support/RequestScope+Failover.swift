@@ -1,0 +1,30 @@
+internal import ClusterMembership
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Replicas
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import WireMessages
+
+extension RequestScope {
+    /// Records a Fetch request for failover handling: which follower is alive, or which topics a consumer reads.
+    func trackFetch(_ request: FetchRequest, by reader: FetchReader) {
+        guard let connection else { return }
+        switch reader {
+        case .follower(let id, _):
+            guard connection.isNodes == true else { return }
+            connection.usage.follower = id
+            guard !shard.context.node.lease.isHeld(at: shard.context.loop.now) else { return }
+            shard.cluster?.run { $0.isolationMonitor?.followerFetched(id) }
+        case .consumer:
+            for topic in request.topics {
+                let id =
+                    exchange.version >= 13
+                    ? TopicID(topic.topicID) : shard.context.image.topicID(named: topic.topic)
+                if let id { connection.uses(id) }
+            }
+        }
+    }
+}

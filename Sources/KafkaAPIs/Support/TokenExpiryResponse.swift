@@ -1,0 +1,29 @@
+internal import Controller
+internal import Model
+internal import RequestPipeline
+package import WireMessages
+
+/// The fields that the RenewDelegationToken and ExpireDelegationToken responses have in common.
+protocol TokenExpiryResponse {
+    var errorCode: ErrorCode { get set }
+    /// The token's new expiry time, in milliseconds since the Unix epoch.
+    var expiryTimestampMs: Int64 { get set }
+    init()
+}
+
+extension RenewDelegationTokenResponse: TokenExpiryResponse {}
+extension ExpireDelegationTokenResponse: TokenExpiryResponse {}
+
+extension TokenExpiryResponse {
+    init(_ outcome: Result<Timestamp, ControllerError>) {
+        self.init()
+        errorCode = outcome.refusal?.code ?? .none
+        expiryTimestampMs = (outcome.value ?? .none).rawValue
+    }
+
+    /// Returns an error response if the client may not use the delegation token APIs, and nil otherwise.
+    static func refusal(of exchange: Exchange) -> Self? {
+        exchange.mayHandleTokens
+            ? nil : Self(.failure(ControllerError(.delegationTokenRequestNotAllowed)))
+    }
+}

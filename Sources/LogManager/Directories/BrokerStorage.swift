@@ -1,0 +1,75 @@
+package import Model
+internal import Synchronization
+
+/// The node's log directories and their replica counts, shared by all shards.
+package final class BrokerStorage: Sendable {
+    /// In the order of `log.dirs`.
+    package let directories: [LogDirectoryHandle]
+    /// The number of replicas in each directory. A moving replica counts in both. Locked because all loops place
+    /// replicas.
+    private let counts: Mutex<[Int]>
+    /// The directories that AlterReplicaLogDirs requested for replicas that this broker does not host yet.
+    private let preferred = Mutex<[TopicPartition: LogDirectoryHandle]>([:])
+    /// The limit of `preferred`. At the limit the earlier preferences are dropped: their replicas may never arrive.
+    static let preferredMax = 10_000
+
+    package init(directories: [LogDirectoryHandle]) {
+        self.directories = directories
+        counts = Mutex(Array(repeating: 0, count: directories.count))
+    }
+
+    /// Returns the directory with this ID, or nil if it is offline or not a directory of this node.
+    package func directory(_ id: DirectoryID) -> LogDirectoryHandle? {
+        directories.first { $0.id == id && !$0.isOffline }
+    }
+
+    /// The directory at `path`, online or not.
+    package func directory(at path: String) -> LogDirectoryHandle? {
+        directories.first { $0.path == path }
+    }
+
+    /// True if any log directory is offline.
+    package var hasOffline: Bool { directories.contains { $0.isOffline } }
+
+    /// Chooses the first online directory with the fewest replicas for a new replica, and increments its count. Returns
+    /// nil if no directory is online.
+    func place() -> LogDirectoryHandle? {
+        counts.withLock { counts in
+            let online = directories.indices.filter { !directories[$0].isOffline }
+            guard let chosen = online.min(by: { counts[$0] < counts[$1] }) else { return nil }
+            counts[chosen] += 1
+            return directories[chosen]
+        }
+    }
+
+    /// Records the directory in which the replica `name` is to be created when it is assigned to this broker (KIP-113).
+    package func prefer(_ directory: LogDirectoryHandle, for name: TopicPartition) {
+        preferred.withLock { preferred in
+            if preferred.count >= Self.preferredMax { preferred = [:] }
+            preferred[name] = directory
+        }
+    }
+
+    /// Like `place()`, but uses the preferred directory of `name` if it has one that is online and not full.
+    package func place(_ name: TopicPartition) -> LogDirectoryHandle? {
+        guard let directory = preferred.withLock({ $0.removeValue(forKey: name) }),
+            !directory.isOffline, !directory.isFull
+        else { return place() }
+        took(directory)
+        return directory
+    }
+
+    /// Counts a replica in `directory` that was not assigned by `place()`.
+    package func took(_ directory: LogDirectoryHandle) { change(directory, by: 1) }
+
+    /// Decrements the replica count of `directory`.
+    package func released(_ directory: LogDirectoryHandle) { change(directory, by: -1) }
+
+    private func change(_ directory: LogDirectoryHandle, by difference: Int) {
+        guard let place = directories.firstIndex(where: { $0 === directory }) else { return }
+        counts.withLock { counts in
+            counts[place] += difference
+            precondition(counts[place] >= 0, "a replica leaves a directory once")
+        }
+    }
+}

@@ -1,0 +1,133 @@
+package import LogStorage
+package import Model
+package import Ports
+package import ServerCore
+internal import Synchronization
+
+/// One of the node's log directories, with its ID, its I/O threads and its health state.
+///
+///     online ── a write runs out of space ─▶ full ── space is freed ─▶ online
+///        └──────── a sync fails ──────────────┴──────▶ offline, until the process restarts
+///
+/// Independently of these states, a directory is stalled while a sync is overdue (`StallMonitor`).
+package final class LogDirectoryHandle: Sendable {
+    package let id: DirectoryID
+    package let path: String
+    /// The thread for syncs and checkpoints. Acknowledgements wait for it, and it is monitored for stalls.
+    package let flusher: any Flusher
+    /// The thread for slow background work, such as file deletion and compaction.
+    package let background: any Flusher
+    /// Bytes that must be free before a full directory is written to again.
+    package static let roomMin: Int64 = 1 << 20
+
+    private let failed = Atomic<Bool>(false)
+    private let full = Atomic<Bool>(false)
+    private let stalled = Atomic<Bool>(false)
+    /// The deleted logs that may still have entries in the checkpoint files, each with the checkpoint round in which it
+    /// was deleted.
+    private let stale = Mutex<(round: Int, written: Int, names: [TopicPartition: Int])>((0, 0, [:]))
+    private let kept = Mutex<DiskReserve?>(nil)
+    private let isSyncDue = Atomic<Bool>(false)
+
+    init(id: DirectoryID, path: String, flusher: any Flusher, background: any Flusher) {
+        self.id = id
+        self.path = path
+        self.flusher = flusher
+        self.background = background
+    }
+
+    /// Schedules a sync of the directory's entries. Calls made before that sync starts share it.
+    package func syncNamesSoon(
+        on fileSystem: any FileSystem, failed: @escaping @Sendable (FileError) -> Void
+    ) {
+        guard !isSyncDue.exchange(true, ordering: .acquiringAndReleasing) else { return }
+        background.perform { [self] in
+            isSyncDue.store(false, ordering: .releasing)
+            do throws(FileError) { try fileSystem.syncDirectory(path) } catch { failed(error) }
+        }
+    }
+
+    /// Returns the path of a replica's log.
+    package func path(of name: TopicPartition) -> String { "\(path)/\(name)" }
+
+    /// Returns the path of a future replica that is being copied into this directory.
+    package func path(ofFuture name: TopicPartition, _ id: UUID) -> String {
+        "\(path)/\(LogDirectoryName.future(name, id))"
+    }
+
+    /// True after the directory has failed. It is not used again until the broker restarts.
+    package var isOffline: Bool { failed.load(ordering: .acquiring) }
+
+    /// True while a sync exceeds `log.flush.stall.ms`. The directory stays online.
+    package var isStalled: Bool {
+        get { stalled.load(ordering: .relaxed) }
+        set { stalled.store(newValue, ordering: .relaxed) }
+    }
+
+    // MARK: Disk space
+
+    /// True while the disk is full. Appends are rejected, and reads continue.
+    package var isFull: Bool { full.load(ordering: .acquiring) }
+
+    /// The space reserved for the metadata log, if that log is in this directory.
+    package var reserve: DiskReserve? {
+        get { kept.withLock { $0 } }
+        set { kept.withLock { $0 = newValue } }
+    }
+
+    /// Marks the directory as full. Returns true if it was not full before.
+    @discardableResult
+    package func noteFull() -> Bool { !full.exchange(true, ordering: .acquiringAndReleasing) }
+
+    /// Clears the full state and returns true if enough space is free again. Blocks on disk I/O.
+    func lookForRoom(on fileSystem: any FileSystem) throws(FileError) -> Bool {
+        guard isFull else { return false }
+        let reserve = reserve
+        let owed = reserve.map { $0.isHeld ? 0 : $0.size } ?? 0
+        guard try fileSystem.freeBytes(at: path) >= Self.roomMin + owed else { return false }
+        try reserve?.take()
+        return full.exchange(false, ordering: .acquiringAndReleasing)
+    }
+
+    /// The error that appends return while the directory is full.
+    package var noSpace: LogError {
+        .file(
+            FileError(
+                .noSpace, operation: "append", path: path, reason: "No space left on device"))
+    }
+
+    // MARK: Checkpoints
+
+    /// Records that a log was deleted, so that a new log of the same name does not inherit its checkpoint entries.
+    package func checkpointsOutlive(_ name: TopicPartition) {
+        stale.withLock { $0.names[name] = $0.round }
+    }
+
+    /// Returns true if the checkpoint files may still have entries for an earlier log of this name.
+    package func mayInherit(_ name: TopicPartition) -> Bool { stale.withLock { $0.names[name] != nil } }
+
+    /// The latest round of writing all checkpoint files. That round may still list a log that is deleted now.
+    package var round: Int { stale.withLock { $0.round } }
+
+    /// Returns true if the checkpoint files no longer list the logs that were deleted in `round`.
+    package func areRowsGone(since round: Int) -> Bool { stale.withLock { $0.written > round } }
+
+    /// Starts a round of writing all checkpoint files and returns its number.
+    func checkpointsBegin() -> Int {
+        stale.withLock { stale in
+            stale.round += 1
+            return stale.round
+        }
+    }
+
+    /// Records that all files of `round` were written, so they no longer list logs that were deleted before it.
+    func checkpointsWritten(in round: Int) {
+        stale.withLock { stale in
+            stale.written = max(stale.written, round)
+            stale.names = stale.names.filter { $0.value >= round }
+        }
+    }
+
+    /// Marks the directory as failed. Returns true if it had not failed before.
+    package func fail() -> Bool { !failed.exchange(true, ordering: .acquiringAndReleasing) }
+}

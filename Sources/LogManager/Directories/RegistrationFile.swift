@@ -1,0 +1,118 @@
+internal import Bytes
+package import Model
+package import Ports
+
+/// The previous run's registration, as stored in `.martlet_registration`.
+package struct RegistrationNote: Hashable, Sendable {
+    /// The broker epoch under which the directory was last used, or `.none` if acknowledged records may have been lost.
+    var epoch: BrokerEpoch
+    /// The incarnation ID of a process that requested a new registration. The request may have succeeded, but the
+    /// broker was never unfenced, because it stores the new epoch first.
+    var attempt: UUID?
+
+    package init(_ epoch: BrokerEpoch, attempt: UUID? = nil) {
+        self.epoch = epoch
+        self.attempt = attempt
+    }
+}
+
+/// The `.martlet_registration` file in each log directory, which stores the broker epoch under which the directory is
+/// in use.
+///
+/// Kafka has only the clean shutdown marker, and assumes that any other shutdown may have lost the log's tail
+/// (KIP-966). Martlet syncs before it acknowledges, so a killed broker that restarts with the same directories has
+/// every acknowledged record. It reports the stored epoch and remains eligible for leadership.
+///
+/// A process cannot know whether its registration succeeded until the response arrives. It therefore stores its
+/// incarnation ID before it registers, and is not unfenced until it has stored the response. If it is killed in
+/// between, the next process registers with the same incarnation ID and receives the epoch.
+///
+/// The file contains the epoch, the incarnation ID if any, and one line per directory with its ID and path. That list
+/// lets a node identify a directory whose disk has failed.
+package struct RegistrationFile: Sendable {
+    static let name = ".martlet_registration"
+    private static let attemptWord = "incarnation "
+
+    private let directory: String
+    private let fileSystem: any FileSystem
+
+    package init(in directory: String, on fileSystem: any FileSystem) {
+        self.directory = directory
+        self.fileSystem = fileSystem
+    }
+
+    private var path: String { "\(directory)/\(Self.name)" }
+
+    /// The read limit in bytes, which is enough for any realistic number of directories.
+    private static let sizeMax = 1 << 16
+
+    private var lines: [Substring] {
+        do throws(FileError) {
+            let file = try fileSystem.open(path, .read)
+            defer { file.close() }
+            let text = try file.read(at: 0, count: Self.sizeMax).utf8 ?? ""
+            return text.split(separator: "\n")
+        } catch {
+            // Treating the file as missing is safe: the controller then assumes that this broker may have lost data.
+            return []
+        }
+    }
+
+    /// Returns the stored registration, or nil if the file is missing or unreadable.
+    func read() -> RegistrationNote? {
+        let lines = lines
+        guard let epoch = lines.first.flatMap({ Int64($0) }) else { return nil }
+        var note = RegistrationNote(BrokerEpoch(epoch))
+        if let line = lines.dropFirst().first, line.hasPrefix(Self.attemptWord) {
+            guard let id = UUID(String(line.dropFirst(Self.attemptWord.count))) else { return nil }
+            note.attempt = id
+        }
+        return note
+    }
+
+    /// Returns the IDs of the node's directories at the stored registration, by path.
+    func directories() -> [String: DirectoryID] {
+        var known: [String: DirectoryID] = [:]
+        for line in lines.dropFirst() {
+            let words = line.split(separator: " ", maxSplits: 1)
+            guard words.count == 2, let id = UUID(String(words[0])) else { continue }
+            known[String(words[1])] = DirectoryID(id)
+        }
+        return known
+    }
+
+    /// Deletes the file durably, after which only a clean shutdown marker preserves the epoch. Blocks on disk I/O.
+    package func remove() throws(FileError) {
+        guard fileSystem.exists(path) else { return }
+        try fileSystem.remove(path)
+        try fileSystem.syncDirectory(directory)
+    }
+
+    /// Replaces the file durably. Blocks on disk I/O.
+    ///
+    /// - Parameter directories: All directories of the node, including failed ones.
+    func write(_ note: RegistrationNote, _ directories: [LogDirectoryHandle]) throws(FileError) {
+        let attempt = note.attempt.map { "\(Self.attemptWord)\($0)\n" } ?? ""
+        let known = directories.filter { $0.id != .lost }.map { "\($0.id) \($0.path)\n" }
+        let temporary = path + ".tmp"
+        let file = try fileSystem.open(temporary, .replace)
+        defer { file.close() }
+        try file.write(
+            [SharedBytes(utf8: "\(note.epoch.rawValue)\n\(attempt)\(known.joined())")], at: 0)
+        try file.sync()
+        try fileSystem.rename(temporary, to: path)
+        try fileSystem.syncDirectory(directory)
+    }
+    /// Replaces the file, or deletes it if the disk is full, so that a stale registration is never used. Blocks on disk
+    /// I/O.
+    package func replace(
+        with note: RegistrationNote, _ directories: [LogDirectoryHandle]
+    ) throws(FileError) {
+        do throws(FileError) {
+            try write(note, directories)
+        } catch {
+            guard error.kind == .noSpace else { throw error }
+            try remove()
+        }
+    }
+}

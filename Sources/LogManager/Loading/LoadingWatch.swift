@@ -1,0 +1,59 @@
+internal import Model
+internal import Ports
+package import ServerCore
+internal import Telemetry
+
+/// A reporter of log loading progress at startup, through gauges, `/ready` and periodic log messages. Runs on the
+/// metadata loop until all logs are open.
+package final class LoadingWatch {
+    static let interval = Duration.milliseconds(100)
+    /// The number of checks between two progress messages for a directory.
+    static let looksPerLine = 20
+
+    private let loading: LogLoading
+    private let node: Node
+    private let log: Log
+    private let logs: [Gauge]
+    private let segments: [[Gauge]]
+    private var looks = 0
+
+    package init(_ loading: LogLoading, _ node: Node) {
+        self.loading = loading
+        self.node = node
+        log = node.logging.log("storage")
+        logs = loading.progress.map { path, _ in
+            node.metrics.gauge(Catalogue.remainingLogs, path)
+        }
+        segments = loading.progress.map { path, left in
+            left.segments.indices.map {
+                node.metrics.gauge(Catalogue.remainingSegments, path, "\($0)")
+            }
+        }
+    }
+
+    package func start() { look() }
+
+    private func look() {
+        let isOver = node.logsLeft == 0
+        let progress = loading.progress
+        for (index, (path, left)) in progress.enumerated() {
+            logs[index].set(Int64(left.logs))
+            for (gauge, count) in zip(segments[index], left.segments) { gauge.set(Int64(count)) }
+            guard looks % Self.looksPerLine == Self.looksPerLine - 1, !left.isNothing else {
+                continue
+            }
+            log.info(
+                "logsLeft",
+                [
+                    "directory": path, "logs": left.logs,
+                    "segmentsUnderWay": left.segments.reduce(0, +),
+                ])
+        }
+        guard !isOver else { return }
+        let left = progress.reduce(0) { $0 + $1.left.logs }
+        if left > 0 { node.logsLeft = left }
+        looks += 1
+        let loop = node.world.metadataLoop
+        loop.arm(at: loop.now + Self.interval) { self.look() }
+    }
+}

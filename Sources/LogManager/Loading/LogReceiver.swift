@@ -1,0 +1,13 @@
+package import Model
+
+/// Receives what `LogLoading` finds for the partitions of one shard. All methods are called on that shard's loop.
+package protocol LogReceiver: AnyObject, SendableMetatype {
+    /// Takes ownership of an opened log.
+    func adopt(_ found: FoundLog)
+    /// Records the marker of a move between log directories.
+    func adopt(_ mark: MoveMark)
+    /// Records that a partition's log could not be opened.
+    func markUnreadable(_ key: PartitionKey, name: TopicPartition, in directory: LogDirectoryHandle)
+    /// Deletes the files of removed logs once the checkpoint files written after `round` no longer list them.
+    func removeDeleted(_ paths: [String], in directory: LogDirectoryHandle, since round: Int)
+}

@@ -1,0 +1,38 @@
+package import LogStorage
+package import Model
+
+/// Performs the periodic maintenance on one shard's open logs. All methods are called on that shard's loop.
+package protocol LogOwner: AnyObject, SendableMetatype {
+    /// The last round in which recovery points were gathered for the checkpoint files.
+    var recoveryRound: Int { get set }
+    /// Returns the offsets of the given checkpoint kind for every log, by directory.
+    func offsets(_ kind: OffsetCheckpoint.Kind) -> [DirectoryID: [TopicPartition: Offset]]
+    /// Reports that the directory's checkpoint files now contain the `points` of `round`.
+    func recoveryPointsWritten(
+        _ points: [TopicPartition: Offset], in directory: DirectoryID, of round: Int)
+    /// Starts a round unless one of the same kind is in progress.
+    func begin(_ round: MaintenanceRound)
+    /// Starts the rounds that release file descriptors on all shards, if descriptors are scarce.
+    func releaseDescriptorsIfDue()
+    /// Removes the state of expired producers.
+    func removeExpiredProducers()
+    /// Proposes removing followers that have lagged for longer than `maxLag` from their ISRs.
+    func shrinkLaggingISRs(maxLag: Duration)
+    /// Takes the replicas of a stalled directory out of their ISRs.
+    func leaveISRs(inStalled directory: DirectoryID)
+    /// Takes the replicas of a failed directory offline.
+    func goOffline(_ directory: DirectoryID)
+    /// Reports a failed directory to the controller.
+    func reportFailure(of directory: DirectoryID)
+    /// Closes every log, then calls `done` with the offsets to checkpoint and the directories in which a log failed to
+    /// close.
+    func closeLogs(_ done: @escaping (CloseGather.Offsets, Set<DirectoryID>) -> Void)
+}
+
+/// A maintenance pass over all logs, which processes a few logs per loop iteration.
+package enum MaintenanceRound {
+    /// Deletes segments that exceed the retention limits or are below the log start offset.
+    case retention
+    /// Syncs everything that recovery would otherwise have to validate.
+    case checkpoints
+}

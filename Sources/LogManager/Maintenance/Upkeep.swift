@@ -1,0 +1,322 @@
+internal import Configuration
+package import LogStorage
+package import Model
+package import Ports
+package import ServerCore
+internal import Telemetry
+
+/// The scheduler of periodic log maintenance: checkpoints, ISR shrinking, retention and producer expiration. It also
+/// closes the logs at shutdown. Runs on the metadata loop, with disk I/O on each directory's flusher.
+package final class Upkeep {
+    static let descriptorCheckInterval = Duration.seconds(1)
+
+    private let node: Node
+    private let loop: any Loop
+    private let shards: [LoopBound<any LogOwner>]
+    private let directories: [OpenDirectory]
+    private var isStarted = false
+    private var isStopped = false
+    private var isRoundRunning = false
+    private var isRoundWanted = false
+    /// The number of times that offsets have been collected from the logs.
+    private var gatherings = 0
+    /// For each checkpoint file, the number of the newest gathering that has completed.
+    private var newestGathering: [OffsetCheckpoint.Kind: Int] = [:]
+    private let space: SpaceWatch
+    /// The earliest time for the next periodic high watermark checkpoint of each directory.
+    private var nextHighWatermarkCheckpoint: [DirectoryID: Instant] = [:]
+
+    package init(node: Node, shards: [LoopBound<any LogOwner>], directories: [OpenDirectory]) {
+        self.node = node
+        self.shards = shards
+        self.directories = directories
+        loop = node.world.metadataLoop
+        space = SpaceWatch(node: node, directories: directories, shards: shards)
+    }
+
+    /// Starts the periodic tasks. Called once all logs are open.
+    package func start() {
+        guard !isStopped else { return }
+        isStarted = true
+        if isRoundWanted { checkpointsWanted() }
+        let configuration = node.configuration
+        repeatEvery(configuration.highWatermarkCheckpointInterval) { $0.checkpointHighWatermarks() }
+        repeatEvery(configuration.recoveryPointInterval) { $0.checkpointRecovery() }
+        repeatEvery(configuration.logStartCheckpointInterval) { $0.checkpoint(.logStart) }
+        repeatEvery(Self.descriptorCheckInterval) { $0.checkDescriptors() }
+        repeatEvery(SpaceWatch.interval) { $0.space.look() }
+        let lag = configuration.replicaLagTimeMax
+        repeatEvery(lag / 2) { upkeep in
+            for shard in upkeep.shards { shard.post { $0.shrinkLaggingISRs(maxLag: lag) } }
+        }
+        let settings = configuration.settings
+        repeatEvery(settings.duration("log.retention.check.interval.ms")) { upkeep in
+            for shard in upkeep.shards { shard.post { $0.begin(.retention) } }
+        }
+        repeatEvery(settings.duration("producer.id.expiration.check.interval.ms")) { upkeep in
+            for shard in upkeep.shards { shard.post { $0.removeExpiredProducers() } }
+        }
+    }
+
+    private func repeatEvery(_ interval: Duration, _ body: @escaping (Upkeep) -> Void) {
+        guard interval > .zero else { return }
+        loop.arm(at: loop.now + interval) { [weak self] in
+            guard let self, !self.isStopped else { return }
+            body(self)
+            self.repeatEvery(interval, body)
+        }
+    }
+
+    // MARK: Checkpoints
+
+    /// Writes one kind of offset of all logs to the directories' checkpoint files.
+    private func checkpoint(_ kind: OffsetCheckpoint.Kind) {
+        gather([kind]) { upkeep, gathered in
+            for open in upkeep.directories where !open.handle.isOffline {
+                upkeep.write([kind], gathered, to: open) { _, _ in }
+            }
+        }
+    }
+
+    /// The longest pause after a slow high watermark checkpoint.
+    private static let checkpointPauseMax = Duration.seconds(60)
+
+    /// Writes the high watermarks, except to directories that are still busy with the previous checkpoint. A checkpoint
+    /// delays the syncs that acknowledgements wait for, so on a slow disk it gets only a fifth of the time.
+    private func checkpointHighWatermarks() {
+        gather([.highWatermark]) { upkeep, gathered in
+            let began = upkeep.loop.now
+            for open in upkeep.directories where !open.handle.isOffline {
+                let id = open.handle.id
+                if let next = upkeep.nextHighWatermarkCheckpoint[id], began < next { continue }
+                upkeep.nextHighWatermarkCheckpoint[id] = Instant.distantFuture
+                upkeep.write([.highWatermark], gathered, to: open) { upkeep, _ in
+                    let now = upkeep.loop.now
+                    let pause = min((now - began) * 4, Self.checkpointPauseMax)
+                    upkeep.nextHighWatermarkCheckpoint[id] = now + pause
+                }
+            }
+        }
+    }
+
+    /// Schedules a write of all checkpoint files, because some logs are blocked by entries that are stale or too high.
+    /// The write is deferred until all logs are open, since the files would otherwise be incomplete.
+    package func checkpointsWanted() {
+        isRoundWanted = true
+        guard isStarted, !isRoundRunning, !isStopped else { return }
+        isRoundRunning = true
+        loop.atEndOfTurn { [weak self] in self?.beginRound() }
+    }
+
+    private func beginRound() {
+        isRoundWanted = false
+        let rounds = directories.map { $0.handle.checkpointsBegin() }
+        gather(Self.kinds) { upkeep, gathered in
+            var missing = upkeep.directories.count
+            var isAllWritten = true
+            for (open, round) in zip(upkeep.directories, rounds) {
+                upkeep.write(Self.kinds, gathered, to: open, round: round) { upkeep, isWritten in
+                    missing -= 1
+                    isAllWritten = isAllWritten && isWritten
+                    if missing == 0 { upkeep.roundEnded(isAllWritten) }
+                }
+            }
+        }
+    }
+
+    /// Ends a round, and retries it after a delay if a full disk prevented a write. The blocked logs keep waiting.
+    private func roundEnded(_ isAllWritten: Bool) {
+        isRoundRunning = false
+        guard isAllWritten else {
+            loop.arm(at: loop.now + Self.roundPause) { [weak self] in self?.checkpointsWanted() }
+            return
+        }
+        if isRoundWanted { checkpointsWanted() }
+    }
+
+    private static let roundPause = Duration.seconds(1)
+
+    private static let kinds = [
+        OffsetCheckpoint.Kind.recoveryPoint, .logStart, .highWatermark, .cleaner,
+    ]
+
+    /// The offsets of all logs from the `number`-th collection.
+    private struct Gathered {
+        let number: Int
+        let offsets: CloseGather.Offsets
+    }
+
+    private func gather(
+        _ kinds: [OffsetCheckpoint.Kind], _ body: @escaping (Upkeep, Gathered) -> Void
+    ) {
+        gatherings += 1
+        let number = gatherings
+        let gather = CloseGather(missing: shards.count) { [weak self] result in
+            guard let self, !self.isStopped else { return }
+            for kind in kinds { newestGathering[kind] = max(newestGathering[kind] ?? 0, number) }
+            body(self, Gathered(number: number, offsets: result.offsets))
+        }
+        let bound = LoopBound(gather, on: loop)
+        for shard in shards {
+            shard.post { shard in
+                var offsets: CloseGather.Offsets = [:]
+                if kinds.contains(.recoveryPoint) { shard.recoveryRound = number }
+                for kind in kinds { offsets[kind] = shard.offsets(kind) }
+                let all = offsets
+                bound.run { $0.take(all, []) }
+            }
+        }
+    }
+
+    /// Writes one directory's checkpoint files on its flusher, then notifies the logs that are waiting for them.
+    private func write(
+        _ kinds: [OffsetCheckpoint.Kind], _ gathered: Gathered, to open: OpenDirectory,
+        round: Int? = nil, then done: @escaping (Upkeep, _ isWritten: Bool) -> Void
+    ) {
+        let me = LoopBound((self, done), on: loop)
+        let id = open.handle.id
+        let number = gathered.number
+        // Gatherings can complete out of order. An older one must not overwrite a newer one, because it
+        // could raise a recovery point that a truncation has lowered since.
+        let own = kinds.filter { newestGathering[$0] == number }
+            .map { (kind: $0, rows: gathered.offsets[$0]?[id] ?? [:]) }
+        open.handle.flusher.perform { [shards] in
+            do throws(FileError) {
+                try open.directory.checkPresent()
+                for (kind, rows) in own { try open.directory.write(kind, rows) }
+            } catch {
+                let failure = error
+                me.post { upkeep, done in
+                    upkeep.notWritten(open, failure)
+                    done(upkeep, open.handle.isOffline)
+                }
+                return
+            }
+            if let round { open.handle.checkpointsWritten(in: round) }
+            for (kind, rows) in own where kind == .recoveryPoint {
+                for shard in shards {
+                    shard.post { $0.recoveryPointsWritten(rows, in: id, of: number) }
+                }
+            }
+            me.post { upkeep, done in done(upkeep, true) }
+        }
+    }
+
+    private func notWritten(_ open: OpenDirectory, _ error: FileError) {
+        guard error.kind == .noSpace else {
+            failed(open, "checkpointNotWritten", "\(error)")
+            return
+        }
+        guard open.handle.noteFull() else { return }
+        node.log.error("diskFull", ["directory": open.handle.path, "cause": error])
+    }
+
+    /// Syncs everything that recovery would otherwise have to validate, then checkpoints the recovery points.
+    private func checkpointRecovery() {
+        let me = LoopBound(self, on: loop)
+        for shard in shards { shard.post { $0.begin(.checkpoints) } }
+        // Give the syncs time to finish. Those that finish later are covered by the next checkpoint.
+        loop.arm(at: loop.now + .seconds(2)) { me.take().checkpoint(.recoveryPoint) }
+    }
+
+    /// Checks for a descriptor shortage periodically, because not all code calls `mayOpenFiles` before opening a file.
+    private func checkDescriptors() {
+        guard node.world.fileSystem.descriptorSupply > .ample else { return }
+        shards[0].post { $0.releaseDescriptorsIfDue() }
+    }
+
+    /// Takes an unreliable or inaccessible directory offline and notifies the controller, which elects other leaders.
+    private func failed(_ open: OpenDirectory, _ event: StaticString, _ cause: String) {
+        guard open.handle.fail() else { return }
+        node.log.error("\(event)", ["directory": open.handle.path, "cause": cause])
+        let id = open.handle.id
+        for shard in shards { shard.post { $0.goOffline(id) } }
+        shards[0].post { $0.reportFailure(of: id) }
+    }
+
+    // MARK: Shutdown
+
+    /// Closes all logs, writes the checkpoint files, and finally writes the clean shutdown marker.
+    package func closeLogs(epoch: BrokerEpoch, _ done: @escaping @Sendable () -> Void) {
+        isStopped = true
+        // If the logs are still loading, leave them as after a crash, without checkpoints or a clean shutdown marker.
+        guard isStarted else { return release(done) }
+        let closing = CloseGather(missing: shards.count) { [weak self] failed in
+            self?.finish(epoch, failed, done)
+        }
+        let bound = LoopBound(closing, on: loop)
+        for shard in shards {
+            shard.post { shard in
+                shard.closeLogs { offsets, failed in bound.run { $0.take(offsets, failed) } }
+            }
+        }
+    }
+
+    private func finish(
+        _ epoch: BrokerEpoch, _ result: CloseGather.Result, _ done: @escaping @Sendable () -> Void
+    ) {
+        let node = node
+        let me = LoopBound(self, on: loop)
+        var missing = directories.count
+        let last = LoopBound(
+            {
+                missing -= 1; if missing == 0 { me.take().release(done) }
+            }, on: loop)
+        for open in directories {
+            let id = open.handle.id
+            // Queue behind the flusher's pending work, so that an older checkpoint cannot overwrite this one.
+            open.handle.flusher.perform {
+                defer { last.post { $0() } }
+                guard !open.handle.isOffline else { return }
+                do throws(FileError) {
+                    for kind in Self.kinds {
+                        try open.directory.write(kind, result.offsets[kind]?[id] ?? [:])
+                    }
+                    guard !result.failed.contains(id) else { return }
+                    try open.directory.markCleanShutdown(brokerEpoch: epoch)
+                } catch {
+                    node.log.error(
+                        "notClosedCleanly", ["directory": open.handle.path, "cause": error])
+                }
+            }
+        }
+        if directories.isEmpty { release(done) }
+    }
+
+    private func release(_ done: @escaping @Sendable () -> Void) {
+        for open in directories { open.directory.release() }
+        node.log.info("stopped", ["node": node.configuration.nodeID.rawValue])
+        done()
+    }
+}
+
+/// A collector of the offsets from all event loops, and of the directories in which a log failed to close.
+package final class CloseGather {
+    package typealias Offsets = [OffsetCheckpoint.Kind: [DirectoryID: [TopicPartition: Offset]]]
+
+    struct Result {
+        var offsets: Offsets = [:]
+        /// Directories in which a log could not be closed.
+        var failed: Set<DirectoryID> = []
+    }
+
+    private var missing: Int
+    private var result = Result()
+    private let finish: (Result) -> Void
+
+    init(missing: Int, finish: @escaping (Result) -> Void) {
+        self.missing = missing
+        self.finish = finish
+    }
+
+    func take(_ offsets: Offsets, _ failed: Set<DirectoryID>) {
+        for (kind, byDirectory) in offsets {
+            for (id, map) in byDirectory {
+                result.offsets[kind, default: [:]][id, default: [:]].merge(map) { _, new in new }
+            }
+        }
+        result.failed.formUnion(failed)
+        missing -= 1
+        if missing == 0 { finish(result) }
+    }
+}

@@ -1,0 +1,50 @@
+package import Bytes
+package import Ports
+package import Wire
+
+/// A writer for response frames that include records without copying them. The bytes between runs of records become
+/// separate pieces.
+package struct FrameWriter: ~Copyable {
+    package var writer: ByteWriter
+    /// The runs of records, each with the number of bytes written before it.
+    private var gaps: [(position: Int, records: [OutgoingPiece])] = []
+
+    /// Starts a frame with a length placeholder and the response header.
+    package init(correlationID: Int32, isFlexible: Bool, capacity: Int) {
+        writer = ByteWriter(capacity: capacity)
+        writer.int32(0)  // length placeholder, set by `finish`
+        writer.int32(correlationID)
+        if isFlexible { writer.unsignedVarint(0) }
+    }
+
+    package mutating func add(_ records: [OutgoingPiece]) {
+        if !records.isEmpty { gaps.append((writer.count, records)) }
+    }
+
+    /// Returns the complete frame, including the length prefix.
+    package consuming func finish() throws(EncodeError) -> [OutgoingPiece] {
+        let written = writer.finish()
+        var pieces: [OutgoingPiece] = []
+        pieces.reserveCapacity(2 * gaps.count + 1)
+        var start = 0
+        for (position, records) in gaps {
+            if position > start { pieces.append(.bytes(written[start..<position])) }
+            pieces += records
+            start = position
+        }
+        if start < written.count { pieces.append(.bytes(written.suffix(from: start))) }
+        let size = pieces.reduce(0) { $0 + $1.count }
+        guard let length = Int32(exactly: size - 4) else { throw .tooLarge(size) }
+        written.overwrite(length, at: 0)
+        return pieces
+    }
+}
+
+extension ByteWriter {
+    /// A compact string: unsigned varint of length + 1, then UTF-8; 0 for none.
+    package mutating func compact(_ text: String?) {
+        guard let text else { return unsignedVarint(0) }
+        unsignedVarint(UInt32(text.utf8.count + 1))
+        utf8(text)
+    }
+}

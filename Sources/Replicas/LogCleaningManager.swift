@@ -1,0 +1,34 @@
+package import Model
+
+/// Runs the log cleaner and the log scrubber of one shard, and notifies them of corruption.
+package final class LogCleaningManager: CorruptionListener {
+    private let replicaManager: ReplicaManager
+    private var cleaner: LogCleaner?
+    private var scrubber: LogScrubber?
+
+    package init(_ replicaManager: ReplicaManager) { self.replicaManager = replicaManager }
+
+    /// Starts the periodic log cleaner and log scrubber.
+    package func startCleaning() {
+        let cleaner = LogCleaner(replicaManager: replicaManager)
+        self.cleaner = cleaner
+        cleaner.start()
+        let scrubber = LogScrubber(replicaManager: replicaManager)
+        self.scrubber = scrubber
+        scrubber.start()
+    }
+
+    /// Notifies the log cleaner that a log's corrupt segments have been repaired or replaced.
+    package func damageEnded(in key: PartitionKey) { cleaner?.repaired(key) }
+
+    /// Discards the corruption state of a partition whose log was replaced.
+    package func logReplaced(_ key: PartitionKey) {
+        damageEnded(in: key)
+        scrubber?.forget(key)
+    }
+
+    /// Has the scrubber check a range in which a read found corrupt data.
+    package func damageRead(in key: PartitionKey, _ range: Range<Offset>) {
+        scrubber?.look(at: key, range)
+    }
+}

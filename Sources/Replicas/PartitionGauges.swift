@@ -1,0 +1,127 @@
+internal import LogManager
+internal import LogStorage
+internal import Metadata
+internal import Model
+internal import ProducerState
+internal import Replication
+internal import ServerCore
+package import Telemetry
+
+/// The gauges that summarize one loop's partitions. They are recomputed once a second, which keeps the cost off the
+/// produce and fetch paths.
+package final class PartitionGauges {
+    package static let interval = Duration.seconds(1)
+
+    private let partitions: Gauge
+    private let leaders: Gauge
+    private let underReplicated: Gauge
+    private let underMinISR: Gauge
+    private let atMinISR: Gauge
+    private let offline: Gauge
+    private let offlineDirectories: Gauge
+    private let producers: Gauge
+    private let lag: Gauge
+    private let requestBytes: Gauge
+    private let requestBytesLeft: Gauge
+    private let responseBytes: Gauge
+    private let responsesWaiting: Gauge
+    private let registry: Metrics
+    private var sizes: [PartitionKey: (name: TopicPartition, cell: Gauge)] = [:]
+    /// The number of rounds between log size updates, which are costly because they sum over all segments.
+    private static let roundsBetweenSizes = 10
+    private var round = 0
+
+    package init(registry: Metrics) {
+        self.registry = registry
+        partitions = registry.gauge(Catalogue.partitions)
+        leaders = registry.gauge(Catalogue.leaders)
+        underReplicated = registry.gauge(Catalogue.underReplicated)
+        underMinISR = registry.gauge(Catalogue.underMinISR)
+        atMinISR = registry.gauge(Catalogue.atMinISR)
+        offline = registry.gauge(Catalogue.offlineReplicas)
+        offlineDirectories = registry.gauge(Catalogue.offlineDirectories)
+        producers = registry.gauge(Catalogue.producerIDs)
+        lag = registry.gauge(Catalogue.fetcherMaxLag, "Replica")
+        requestBytes = registry.gauge(Catalogue.memoryPoolUsed)
+        requestBytesLeft = registry.gauge(Catalogue.memoryPoolAvailable)
+        responseBytes = registry.gauge(Catalogue.responseMemoryUsed)
+        responsesWaiting = registry.gauge(Catalogue.responsesWaiting)
+    }
+
+    package func count(
+        _ replicaManager: ReplicaManager, _ fetcherManager: ReplicaFetcherManager,
+        _ fetchSessions: FetchSessionManager
+    ) {
+        var counts = Counts()
+        for partition in replicaManager.partitions.values { counts.add(partition) }
+        partitions.set(Int64(replicaManager.partitions.count))
+        leaders.set(counts.leaders)
+        underReplicated.set(counts.underReplicated)
+        underMinISR.set(counts.underMinISR)
+        atMinISR.set(counts.atMinISR)
+        offline.set(counts.offline)
+        producers.set(counts.producers)
+        lag.set(fetcherManager.fetchers.values.map(\.maxLag).max() ?? 0)
+        if replicaManager.context.index == 0 {
+            // Only the first shard reports the node-wide gauges.
+            let (budget, arrivals) = (replicaManager.context.node.requestBudget, replicaManager.context.node.arrivalBudget)
+            let used = budget.used
+            requestBytes.set(Int64(used + arrivals.used))
+            let failed = replicaManager.storage.directories.filter(\.isOffline)
+            offlineDirectories.set(Int64(failed.count))
+            requestBytesLeft.set(Int64(max(0, budget.limit - used)))
+            let responses = [replicaManager.context.node.responseBudget, replicaManager.context.node.controllerResponseBudget]
+            responseBytes.set(Int64(responses.reduce(0) { $0 + $1.used }))
+            responsesWaiting.set(Int64(responses.reduce(0) { $0 + $1.waitingCount }))
+        }
+        replicaManager.context.metrics.sessionPartitions.set(Int64(fetchSessions.sessions.partitionCount))
+        if round % Self.roundsBetweenSizes == 0 { measure(replicaManager) }
+        round += 1
+    }
+
+    private func measure(_ replicaManager: ReplicaManager) {
+        for (key, size) in sizes where replicaManager.partitions[key] == nil {
+            registry.retire(
+                size.cell, of: Catalogue.logSize, size.name.topic.text, "\(size.name.partition)")
+            sizes[key] = nil
+        }
+        for (key, partition) in replicaManager.partitions {
+            let name = partition.name
+            let cell =
+                sizes[key]?.cell
+                ?? registry.gauge(Catalogue.logSize, name.topic.text, "\(name.partition)")
+            cell.set(partition.log.size)
+            sizes[key] = (name, cell)
+        }
+    }
+
+    private struct Counts {
+        var leaders: Int64 = 0
+        var underReplicated: Int64 = 0
+        var underMinISR: Int64 = 0
+        var atMinISR: Int64 = 0
+        var offline: Int64 = 0
+        var producers: Int64 = 0
+
+        mutating func add(_ partition: Partition) {
+            if partition.isOffline { offline += 1 }
+            producers += Int64(partition.log.producers?.count ?? 0)
+            guard let leader = partition.leader else { return }
+            let inSync = leader.inSyncReplicas.count
+            leaders += 1
+            if inSync < leader.replicas.count, inSync < leader.replicas.count - partition.added {
+                underReplicated += 1
+            }
+            if inSync < leader.effectiveMinInSync { underMinISR += 1 }
+            if inSync == leader.effectiveMinInSync { atMinISR += 1 }
+        }
+    }
+}
+
+extension Partition {
+    /// The number of replicas that a reassignment is adding. They are not expected to be in sync yet.
+    fileprivate var added: Int {
+        let state = context.image.topic(key.topicID)?.partition(key.partition)
+        return state?.addingReplicas.count ?? 0
+    }
+}

@@ -1,0 +1,142 @@
+internal import LogManager
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import ServerCore
+
+/// The group commit of one event loop, which batches the syncs of its partitions. Each loop iteration sends one request
+/// per log directory to that directory's flusher. A partition has at most one sync in flight, and its next sync covers
+/// everything that was appended in the meantime.
+///
+/// A partition never waits here for the sync of another partition (decision 0063). The flusher holds at most one commit
+/// per partition.
+final class GroupCommit {
+    /// The sync state of a partition.
+    enum Stage {
+        case idle
+        /// Queued for a sync that starts at the end of the current loop iteration.
+        case listed
+        case syncing
+        /// A sync is in flight, and more records were appended after it was requested.
+        case syncingAndWritten
+    }
+
+    /// The partitions queued for a sync, by log directory.
+    private var listed: [DirectoryID: [Partition]] = [:]
+    /// The number of checkpoint syncs in flight, by log directory.
+    private(set) var checkpointCounts: [DirectoryID: Int] = [:]
+    private let loop: any Loop
+    private let metrics: ShardMetrics
+
+    init(loop: any Loop, metrics: ShardMetrics) {
+        self.loop = loop
+        self.metrics = metrics
+    }
+
+    /// Queues `partition` so that its unsynced records are included in the next group.
+    func add(_ partition: Partition) {
+        switch partition.commitStage {
+        case .listed, .syncingAndWritten: break
+        case .syncing: partition.commitStage = .syncingAndWritten
+        case .idle:
+            partition.commitStage = .listed
+            let directory = partition.directory
+            if listed[directory.id] == nil { loop.atEndOfTurn { self.begin(in: directory) } }
+            listed[directory.id, default: []].append(partition)
+        }
+    }
+
+    private func begin(in directory: LogDirectoryHandle) {
+        let written = listed.removeValue(forKey: directory.id) ?? []
+        var group: [Asked] = []
+        // Skip partitions that have moved. If they need a sync, they are queued under their new directory.
+        for partition in written where partition.directory === directory {
+            let ticket = partition.log.prepareFlush()
+            partition.commitStage = ticket == nil ? .idle : .syncing
+            if let ticket { group.append(Asked(partition, ticket)) }
+        }
+        guard !group.isEmpty else { return }
+        let began = loop.now
+        let bound = LoopBound((self, group, directory), on: loop)
+        directory.flusher.sync(group.map(\.ticket), on: loop) { failure in
+            let (commit, group, directory) = bound.take()
+            commit.ended(group, directory, failure, began: began)
+        }
+    }
+
+    private func ended(
+        _ group: [Asked], _ directory: LogDirectoryHandle, _ failure: FileError?, began: Instant
+    ) {
+        metrics.synced(files: group.count, took: loop.now - began, at: loop.now)
+        for asked in group where asked.partition.directory === directory {
+            let partition = asked.partition
+            let stage = partition.commitStage
+            if stage != .listed { partition.commitStage = .idle }
+            if stage == .syncingAndWritten { add(partition) }
+        }
+        settle(group, directory, failure)
+    }
+
+    /// Reports the result of a sync to the partitions of a group.
+    ///
+    /// The sync fails with `notFound` if a log was deleted or moved while its directory entries were waiting to be
+    /// synced. This is not a failure of the log directory, so the other partitions of the group retry.
+    private func settle(
+        _ group: [Asked], _ directory: LogDirectoryHandle, _ failure: FileError?
+    ) {
+        guard failure?.kind == .notFound, group.contains(where: \.isLetGo) else {
+            for asked in group { asked.ended(failure, in: directory) }
+            return
+        }
+        for asked in group where !asked.isLetGo && !asked.partition.isOffline {
+            add(asked.partition)
+        }
+    }
+
+    /// Syncs everything in a log that recovery would otherwise have to validate. The flusher batches the checkpoints of
+    /// one round.
+    func checkpoint(_ partition: Partition) {
+        guard !partition.isOffline else { return }
+        do throws(LogError) {
+            guard let ticket = try partition.log.prepareCheckpoint() else { return }
+            let directory = partition.directory
+            let bound = LoopBound((self, Asked(partition, ticket), directory), on: loop)
+            checkpointCounts[directory.id, default: 0] += 1
+            directory.flusher.sync([ticket], on: loop) { failure in
+                let (commit, asked, directory) = bound.take()
+                commit.checkpointCounts[directory.id, default: 0] -= 1
+                commit.settle([asked], directory, failure)
+            }
+        } catch {
+            partition.storageFailed(error)
+        }
+    }
+}
+
+/// The sync request of one partition.
+private struct Asked {
+    let partition: Partition
+    let ticket: FlushTicket
+    private let log: PartitionLog
+
+    init(_ partition: Partition, _ ticket: FlushTicket) {
+        self.partition = partition
+        self.ticket = ticket
+        log = partition.log
+    }
+
+    /// True if the log was deleted or its replica moved to another directory.
+    var isLetGo: Bool { log.isClosed }
+
+    func ended(_ failure: FileError?, in directory: LogDirectoryHandle) {
+        if let failure {
+            partition.syncFailed(failure, in: directory)
+            return
+        }
+        log.flushCompleted(ticket)
+        // The replica may have moved to another directory in the meantime. All its records are already durable there.
+        guard partition.log === log else { return }
+        // Use the log's durable offset rather than the ticket's, because the log may have been truncated since.
+        partition.acknowledged(upTo: log.durableOffset)
+    }
+}

@@ -1,0 +1,80 @@
+package import LogManager
+internal import LogStorage
+package import Model
+internal import Ports
+internal import ServerCore
+internal import Telemetry
+
+/// Closes the shard's logs as the last step of shutdown.
+///
+/// The logs are synced in groups. Syncing thousands of logs one at a time would exceed the process's shutdown timeout.
+extension LogMaintenance {
+    /// The number of logs that all loops together close per sync. Each log holds about four open files until that sync.
+    private static let closedTogetherMax = 500
+
+    private typealias Closed = (partition: Partition, ticket: FlushTicket)
+
+    /// Closes every log, then calls `done` with the offsets to checkpoint and the directories in which a log failed to
+    /// close. The writes block the event loop.
+    package func closeLogs(_ done: @escaping (CloseGather.Offsets, Set<DirectoryID>) -> Void) {
+        context.isClosed = true
+        let highWatermarks = offsets(.highWatermark)
+        let partitions = replicaManager.partitionsInOrder + replicaManager.placement.twins
+        for partition in partitions { partition.goOffline() }
+        close(partitions[...], failed: []) { [self] failed in
+            var offsets: CloseGather.Offsets = [.highWatermark: highWatermarks]
+            for kind in [OffsetCheckpoint.Kind.recoveryPoint, .logStart, .cleaner] {
+                offsets[kind] = self.offsets(kind)
+            }
+            done(offsets, failed)
+        }
+    }
+
+    private func close(
+        _ partitions: ArraySlice<Partition>, failed: Set<DirectoryID>,
+        then done: @escaping (Set<DirectoryID>) -> Void
+    ) {
+        var (left, failed) = (partitions, failed)
+        var closed: [Closed] = []
+        let count = max(1, Self.closedTogetherMax / context.node.world.dataLoops.count)
+        while closed.count < count, closed.isEmpty || !replicaManager.descriptors.isUrgent,
+            let partition = left.popFirst()
+        {
+            do throws(LogError) {
+                guard let ticket = try partition.log.beginClosing() else { continue }
+                closed.append((partition, ticket))
+            } catch {
+                context.node.log.error("logNotClosed", ["partition": partition.name, "cause": error])
+                failed.insert(partition.directory.id)
+            }
+        }
+        guard !closed.isEmpty else { return done(failed) }
+        sync(closed) { [self] in close(left, failed: failed, then: done) }
+    }
+
+    /// Syncs the closed logs, with one request per directory. A directory whose sync fails goes offline. It gets no
+    /// clean shutdown marker, and its checkpoint files are not updated.
+    private func sync(_ closed: [Closed], then done: @escaping () -> Void) {
+        let groups = Dictionary(grouping: closed) { $0.partition.directory.id }
+        var missing = groups.count
+        let ended = {
+            missing -= 1
+            if missing == 0 { done() }
+        }
+        for directory in replicaManager.storage.directories {
+            guard let group = groups[directory.id] else { continue }
+            let bound = LoopBound((group, ended), on: context.loop)
+            directory.flusher.sync(group.map(\.ticket), on: context.loop) { failure in
+                let (group, ended) = bound.take()
+                for (partition, ticket) in group {
+                    if let failure {
+                        partition.syncFailed(failure, in: directory)
+                    } else {
+                        partition.log.flushCompleted(ticket)
+                    }
+                }
+                ended()
+            }
+        }
+    }
+}

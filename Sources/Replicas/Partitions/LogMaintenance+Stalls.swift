@@ -1,0 +1,26 @@
+internal import LogManager
+internal import LogStorage
+package import Model
+internal import Replication
+internal import ServerCore
+
+extension LogMaintenance {
+    /// Takes the replicas of a stalled directory out of their ISRs where they delay acknowledgements and enough other
+    /// replicas remain. They rejoin like any follower when the stall ends.
+    package func leaveISRs(inStalled directory: DirectoryID) {
+        guard !context.isClosed else { return }
+        for partition in replicaManager.partitionsInOrder where partition.directory.id == directory {
+            guard partition.countedEnd < partition.log.logEndOffset, let leader = partition.leader,
+                leader.inSyncReplicas.count > leader.effectiveMinInSync
+            else { continue }
+            let successor = leader.inSyncReplicas.filter { $0 != context.nodeID }.max {
+                leader.acknowledgedEnd(of: $0) ?? .none < leader.acknowledgedEnd(of: $1) ?? .none
+            }
+            guard let successor, let change = partition.leader?.handOver(to: successor) else {
+                continue
+            }
+            replicaManager.propose(change, for: partition)
+        }
+        replicaManager.followerListener?.directoryStalled(directory)
+    }
+}

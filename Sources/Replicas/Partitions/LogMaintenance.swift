@@ -1,0 +1,200 @@
+package import LogManager
+package import LogStorage
+package import Model
+internal import Ports
+internal import Replication
+internal import ServerCore
+internal import Telemetry
+
+/// Performs the periodic work on a shard's logs: checkpoints, retention, producer expiration and ISR shrinking.
+package final class LogMaintenance: LogOwner {
+    unowned let replicaManager: ReplicaManager
+    let context: ShardContext
+    /// The last round in which recovery points were gathered for the checkpoint files.
+    package var recoveryRound = 0
+    /// The maintenance rounds in progress.
+    var rounds: Set<MaintenanceRound> = []
+
+    init(_ replicaManager: ReplicaManager) {
+        self.replicaManager = replicaManager
+        context = replicaManager.context
+    }
+
+    /// Proposes removing followers that have lagged for longer than `maxLag` from their ISRs. Called periodically.
+    package func shrinkLaggingISRs(maxLag: Duration) {
+        let now = context.loop.now
+        for partition in replicaManager.partitionsInOrder {
+            if let change = partition.leader?.shrinkIfLagging(maxLag: maxLag, now: now)
+                ?? partition.leader?.recoveryFinished()
+            {
+                replicaManager.propose(change, for: partition)
+            }
+        }
+    }
+
+    package func releaseDescriptorsIfDue() { replicaManager.descriptors.beginRoundsIfDue() }
+
+    package func goOffline(_ directory: DirectoryID) { replicaManager.goOffline(directory) }
+
+    package func reportFailure(of directory: DirectoryID) {
+        context.controlPlane?.run { $0.directoryFailed(directory) }
+    }
+
+    /// Returns the offsets of the given checkpoint kind for every log of this shard, by directory.
+    package func offsets(_ kind: OffsetCheckpoint.Kind) -> [DirectoryID: [TopicPartition: Offset]] {
+        var offsets: [DirectoryID: [TopicPartition: Offset]] = [:]
+        for partition in replicaManager.partitions.values + replicaManager.placement.twins {
+            let offset: Offset
+            switch kind {
+            case .highWatermark: offset = partition.highWatermark
+            case .recoveryPoint: offset = partition.log.recoveryPointTaken()
+            case .logStart: offset = partition.log.logStartOffset
+            case .cleaner:
+                guard partition.log.cleanedUpTo > .zero else { continue }
+                offset = partition.log.cleanedUpTo
+            }
+            offsets[partition.directory.id, default: [:]][partition.name] = offset
+        }
+        return offsets
+    }
+
+    /// Unblocks logs that were waiting for the directory's checkpoint files, which now contain the `points` of `round`.
+    package func recoveryPointsWritten(
+        _ points: [TopicPartition: Offset], in directory: DirectoryID, of round: Int
+    ) {
+        // Ignore an outdated round. A later round may write higher recovery points than these.
+        guard round == recoveryRound else { return }
+        for partition in replicaManager.partitionsInOrder where partition.directory.id == directory {
+            guard let point = points[partition.name] else { continue }
+            let waited = partition.log.isRecoveryPointLowered
+            // The entries are not valid while the files may still list an earlier partition of the same name.
+            guard !partition.directory.mayInherit(partition.name) else { continue }
+            partition.log.recoveryPointWritten(point)
+            if waited, !partition.log.isRecoveryPointLowered { replicaManager.followerListener?.fetchAgain(partition) }
+            do throws(LogError) {
+                try partition.log.unmarkCut()
+                try partition.log.unmarkCopy()
+            } catch {
+                partition.storageFailed(error)
+            }
+        }
+    }
+
+    /// Starts a round unless one of the same kind is in progress.
+    package func begin(_ round: MaintenanceRound) {
+        if rounds.insert(round).inserted { goOn(round, with: replicaManager.partitionsInOrder[...]) }
+    }
+
+    /// The longest time that a round may occupy the loop at once. Also the retry delay when the round is blocked.
+    private static let upkeepTurnMax = Duration.milliseconds(2)
+    /// The limit on checkpoints in flight when descriptors are scarce. Each may open three files before it closes any.
+    private static let checkpointsMaxWhenScarce = 4
+
+    private func goOn(_ round: MaintenanceRound, with waiting: ArraySlice<Partition>) {
+        var waiting = waiting
+        let began = context.loop.clock
+        while let partition = waiting.first, !context.isClosed {
+            guard context.loop.clock - began <= Self.upkeepTurnMax else {
+                let bound = LoopBound((self, waiting), on: context.loop)
+                return bound.post { maintenance, waiting in maintenance.goOn(round, with: waiting) }
+            }
+            guard replicaManager.partitions[partition.key] !== partition || visit(partition, in: round) else {
+                context.loop.arm(at: context.loop.clock + Self.upkeepTurnMax) { [waiting] in
+                    self.goOn(round, with: waiting)
+                }
+                return
+            }
+            waiting.removeFirst()
+        }
+        rounds.remove(round)
+    }
+
+    /// Processes one partition. Returns false if the round must wait for file descriptors.
+    private func visit(_ partition: Partition, in round: MaintenanceRound) -> Bool {
+        switch round {
+        case .retention:
+            guard replicaManager.descriptors.mayOpenFiles() else { return false }
+            removeOldSegments(of: partition)
+        case .checkpoints:
+            // If a disk hangs, the round waits here until its directory goes offline.
+            let count = replicaManager.groupCommit.checkpointCounts[partition.directory.id, default: 0]
+            if count >= Self.checkpointsMaxWhenScarce, replicaManager.descriptors.isUrgent, !partition.isOffline {
+                return false
+            }
+            replicaManager.groupCommit.checkpoint(partition)
+        }
+        return true
+    }
+
+    func removeOldSegments(of partition: Partition) {
+        guard partition.role != .idle else { return }
+        do throws(LogError) {
+            removeSegmentsBelowStart(of: partition)
+            let removal = try partition.log.deleteOldSegments(
+                highWatermark: partition.highWatermark, now: context.loop.wallTime)
+            if let removal { deleted(removal, of: partition) }
+        } catch {
+            partition.storageFailed(error)
+        }
+    }
+
+    /// Removes segments all of whose records were deleted.
+    func removeSegmentsBelowStart(of partition: Partition) {
+        do throws(LogError) {
+            guard let removal = try partition.log.deleteSegmentsBelowStart() else { return }
+            deleted(removal, of: partition)
+        } catch {
+            partition.storageFailed(error)
+        }
+    }
+
+    /// Removes the state of producers that have been idle for longer than `producer.id.expiration.ms`.
+    package func removeExpiredProducers() {
+        for partition in replicaManager.partitionsInOrder where partition.role != .idle {
+            partition.log.removeExpiredProducers(now: context.loop.wallTime)
+        }
+    }
+
+    private func deleted(_ removal: SegmentRemoval, of partition: Partition) {
+        context.node.log.info(
+            "segmentsDeleted",
+            [
+                "partition": partition.name, "files": removal.count,
+                "logStart": partition.log.logStartOffset.rawValue,
+            ])
+        partition.fetchWatches.noteChange()
+        // Send the new log start offset to the leader, which uses it to choose preferred read replicas (KIP-392).
+        replicaManager.followerListener?.fetchAgain(partition)
+        remove(removal, of: partition)
+    }
+
+    /// Renames a log's old files now, and removes them after `file.delete.delay.ms`.
+    func remove(_ removal: SegmentRemoval, of partition: Partition) {
+        let (fileSystem, log) = (context.node.world.fileSystem, context.node.log)
+        let (directory, name, me) = (partition.directory, partition.name, LoopBound(self, on: context.loop))
+        func run(_ step: @escaping @Sendable () throws(FileError) -> Void) {
+            directory.background.perform {
+                // Skip a failed directory. A sync error is reported only once, so another sync would appear to succeed.
+                guard !directory.isOffline else { return }
+                do throws(FileError) {
+                    try step()
+                } catch {
+                    guard error.kind == .noSpace || error.kind == .notFound else {
+                        let failure = LogError.file(error)
+                        return me.post { $0.replicaManager.failed(directory, failure, name) }
+                    }
+                    log.warn("segmentsNotRemoved", ["cause": error])
+                }
+            }
+        }
+        guard !directory.isFull else {
+            // The disk is full, so delete the files without the delay.
+            run { () throws(FileError) in try removal.perform(on: fileSystem) }
+            return
+        }
+        run { () throws(FileError) in try removal.rename(on: fileSystem) }
+        context.loop.arm(at: context.loop.now + partition.settings.deleteDelay) {
+            run { () throws(FileError) in try removal.perform(on: fileSystem) }
+        }
+    }
+}

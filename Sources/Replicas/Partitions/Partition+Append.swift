@@ -1,0 +1,196 @@
+internal import Bytes
+internal import LogManager
+internal import LogStorage
+package import Model
+internal import Ports
+internal import ProducerState
+internal import Records
+internal import Replication
+internal import ServerCore
+
+extension Partition {
+    /// The result of an append.
+    package enum Appended {
+        case refused(ProduceOutcome)
+        /// The records are in the log. They are committed when the high watermark reaches `requiredOffset`.
+        case appended(ProduceOutcome, requiredOffset: Offset)
+        /// The batch is too large to decompress on the event loop and must be validated on a background thread.
+        case isLarge
+    }
+
+    /// Validates a producer's records, assigns their offsets and appends them. Does not wait for them to be committed.
+    package func append(_ part: ProducePart, acknowledgement: Acknowledgement, version: Int16) -> Appended {
+        replicaManager.appendAllowance.work += AppendAllowance.workEach
+        guard !isOffline, !directory.isOffline else {
+            return .refused(.failure(.kafkaStorageError))
+        }
+        guard let leader else {
+            var outcome = ProduceOutcome.failure(.notLeaderOrFollower)
+            outcome.currentLeader = currentLeader
+            return .refused(outcome)
+        }
+        guard !directory.isFull else {
+            return .refused(.failure(.kafkaStorageError, directory.noSpace.description))
+        }
+        guard part.isCoordinators || replicaManager.descriptors.mayOpenFiles() else {
+            return .refused(.failure(.kafkaStorageError, "the broker has too many files open"))
+        }
+        // The error is retriable, so the producer sends the batch again.
+        guard !isHeld else { return .refused(.failure(.notLeaderOrFollower)) }
+        if acknowledgement == .all, !leader.hasEnoughInSync {
+            return .refused(
+                .failure(
+                    .notEnoughReplicas,
+                    "have \(leader.inSyncReplicas.count) in sync, need \(leader.effectiveMinInSync)"
+                ))
+        }
+        if let end = part.end { return append(end, epoch: leader.leaderEpoch) }
+        let validated: ValidatedBatch
+        do throws(BatchRejection) {
+            if let checked = part.checked {
+                validated = try checked.get()
+            } else {
+                var rules = settings.validation(produceVersion: version)
+                // A coordinator's batch is uncompressed and must be appended in this loop iteration.
+                if !part.isCoordinators {
+                    rules.unpackedMax = min(rules.unpackedMax, LargeBatches.unpackedMin)
+                }
+                validated = try BatchValidator.validate(
+                    part.records, rules: rules, now: context.loop.wallTime)
+                replicaManager.appendAllowance.work +=
+                    (part.records.count + validated.unpackedBytes)
+                    * (validated.isRepacked ? AppendAllowance.recompressionFactor : 1)
+            }
+        } catch {
+            // A rejection does not report how much was decompressed.
+            let isCompressed = part.weight > part.records.count
+            replicaManager.appendAllowance.work += isCompressed ? LargeBatches.unpackedMin : part.weight
+            if part.checked == nil, error.exceedsUnpackedMax { return .isLarge }
+            context.metrics.rejected(error)
+            return .refused(ProduceOutcome(error))
+        }
+        guard part.isCoordinators || !validated.batch.header.isTransactional || part.wish != nil
+        else {
+            // No coordinator could ever commit or abort this transaction.
+            return .refused(.failure(.invalidTxnState, "a transaction has a producer id"))
+        }
+        return append(
+            validated.batch, epoch: leader.leaderEpoch,
+            origin: part.isCoordinators ? .coordinator : .client, mustStartAtZero: part.mustBeKnown)
+    }
+
+    /// Appends a transaction marker and notifies the partition's group coordinator in the same loop iteration. The
+    /// marker is rejected while that coordinator is loading, because the coordinator would miss it.
+    private func append(_ end: TransactionEnd, epoch: LeaderEpoch) -> Appended {
+        guard name.topic != InternalTopics.offsets || isCoordinated else {
+            return .refused(.failure(.notLeaderOrFollower))
+        }
+        // A retried marker must not end the producer's next transaction if that has already begun (KIP-1228).
+        if end.hasOwnEpoch,
+            log.producers?.hasOpenTransaction(end.producerID, epoch: end.producerEpoch) == true
+        {
+            return .refused(.failure(.invalidProducerEpoch, "the marker is of an earlier end"))
+        }
+        let bytes = RecordBatchBuilder.endTransaction(
+            end.marker, producerID: end.producerID, producerEpoch: end.producerEpoch,
+            timestamp: context.loop.wallTime)
+        let batch: RecordBatchView
+        do throws(RecordBatchError) {
+            batch = try RecordBatchView(bytes, at: 0)
+        } catch {
+            preconditionFailure("a marker was just built: \(error)")
+        }
+        replicaManager.enlistments.ended(end.producerID, in: key)
+        let appended = append(batch, epoch: epoch, origin: .coordinator, mustStartAtZero: false)
+        if case .appended(_, let required) = appended {
+            coordinator?.transactionEnded(end, requiredOffset: required)
+        }
+        return appended
+    }
+
+    /// True if this partition's coordinator has loaded and accepts requests.
+    private var isCoordinated: Bool { coordinator.map { $0.refusal == nil } ?? false }
+
+    private func append(
+        _ batch: RecordBatchView, epoch: LeaderEpoch, origin: AppendOrigin, mustStartAtZero: Bool
+    ) -> Appended {
+        var batch = batch
+        var outcome = ProduceOutcome()
+        do throws(LogError) {
+            switch try log.append(
+                &batch, epoch: epoch, origin: origin, mustStartAtZero: mustStartAtZero,
+                now: context.loop.wallTime)
+            {
+            case .appended(let result):
+                outcome.baseOffset = result.firstOffset
+                outcome.logAppendTime = result.logAppendTime
+                outcome.logStartOffset = result.logStartOffset
+                newest = replicaManager.newestBatches.keep(
+                    batch.bytes, result.firstOffset..<result.lastOffset.next, epoch: epoch)
+                appendedAsLeader(bytes: result.bytes, records: Int(batch.header.recordCount))
+                return .appended(outcome, requiredOffset: result.lastOffset.next)
+            case .duplicate(let earlier):
+                outcome.baseOffset = earlier.firstOffset
+                if settings.hasAppendTimes { outcome.logAppendTime = earlier.timestamp }
+                outcome.logStartOffset = log.logStartOffset
+                return .appended(outcome, requiredOffset: earlier.lastOffset.next)
+            }
+        } catch {
+            return .refused(failed(error))
+        }
+    }
+
+    private func appendedAsLeader(bytes: Int, records: Int) {
+        let end = log.logEndOffset
+        leader?.appended(upTo: end)
+        context.metrics.appended(topic: name.topic, bytes: bytes, records: records)
+        syncIfNeeded()
+        fetchWatches.fireFollowers()
+    }
+
+    /// Maps an append error to a produce result. A full disk blocks writes until space is freed, and other storage
+    /// errors take the log directory offline. The remaining errors reject only the batch.
+    private func failed(_ error: LogError) -> ProduceOutcome {
+        switch error {
+        case .batchTooLarge: return .failure(.recordListTooLarge, error.description)
+        case .producer(let fault): return .failure(fault.errorCode, error.description)
+        case .corruptBatch: return .failure(.corruptMessage, error.description)
+        case .file, .damagedTail, .hole, .corruptFile, .oldFormat, .topicIDMismatch, .closed:
+            storageFailed(error)
+            return .failure(.kafkaStorageError, error.description)
+        case .offsetOutOfRange, .unexpectedOffset, .epochGoesBack, .unexpectedEpoch:
+            preconditionFailure("a leader assigns offsets and epochs itself: \(error)")
+        }
+    }
+
+    /// Appends records that this follower fetched from the leader. Throws if they do not continue the log.
+    func appendFetched(_ records: SharedBytes) throws(LogError) {
+        guard !records.isEmpty, !isFrozen else { return }
+        guard !directory.isFull else { throw directory.noSpace }
+        defer {
+            // If the disk filled up during the append, only the first of several segments may have been written. If the
+            // batch that contains the log start offset was not written, the log now ends at that batch's base offset.
+            if let follower, log.logEndOffset < follower.logEnd {
+                self.follower?.truncated(to: log.logEndOffset)
+            } else {
+                follower?.appended(upTo: log.logEndOffset)
+            }
+            syncIfNeeded()
+        }
+        _ = try log.append(replicated: records, now: context.loop.wallTime)
+        context.metrics.replicatedIn(bytes: records.count)
+        // No fetch needs waking: consumers wait only for the high watermark, and followers fetch from the leader.
+    }
+}
+
+extension ProduceOutcome {
+    /// Creates the result for a batch that failed validation, including the per-record errors (KIP-467).
+    init(_ error: BatchRejection) {
+        self.init()
+        self.error = error.errorCode
+        message = error.message
+        recordErrors = error.recordRejections.map {
+            RecordError(batchIndex: Int32($0.index), message: $0.message)
+        }
+    }
+}

@@ -1,0 +1,107 @@
+internal import LogStorage
+internal import Metadata
+package import Model
+package import Ports
+internal import Replication
+internal import ServerCore
+internal import Telemetry
+
+extension ReplicaManager {
+    /// Deletes records from this shard's partitions and waits for their followers until `deadline`.
+    package func deleteRecords(
+        _ parts: [DeletionPart], until deadline: Instant,
+        for operation: LoopBound<DeletionOperation>
+    ) {
+        afterAcknowledgedWrites(to: parts.map(\.key)) {
+            self.advanceLogStarts(parts, until: deadline, for: operation)
+        }
+    }
+
+    private func advanceLogStarts(
+        _ parts: [DeletionPart], until deadline: Instant,
+        for operation: LoopBound<DeletionOperation>
+    ) {
+        var waiting: [Partition] = []
+        for part in parts {
+            let outcome: DeletionOutcome?
+            if let partition = partitions[part.key] {
+                outcome = partition.deleteRecords(part, until: deadline, operation)
+                if outcome == nil { waiting.append(partition) }
+            } else {
+                outcome = DeletionOutcome(error: absence(of: part.key).error)
+            }
+            guard let outcome else { continue }
+            operation.run { $0.take(part.index, outcome) }
+        }
+        guard !waiting.isEmpty else { return }
+        context.loop.arm(at: deadline) {
+            for partition in waiting { partition.expireDeletions(at: deadline) }
+        }
+    }
+}
+
+extension Partition {
+    /// Advances the log start offset. Returns nil if the request must wait for the followers to do the same.
+    func deleteRecords(
+        _ part: DeletionPart, until deadline: Instant, _ operation: LoopBound<DeletionOperation>
+    ) -> DeletionOutcome? {
+        if let refusal = refusal(currentLeaderEpoch: .none) {
+            return DeletionOutcome(error: refusal.error)
+        }
+        guard settings.mayDeleteRecords else { return DeletionOutcome(error: .policyViolation) }
+        let offset = part.offset == .none ? highWatermark : part.offset
+        guard offset >= .zero, offset <= highWatermark else {
+            return DeletionOutcome(error: .offsetOutOfRange)
+        }
+        do throws(LogError) {
+            if try log.advanceLogStart(to: offset) {
+                context.node.log.info(
+                    "recordsDeleted", ["partition": name, "logStart": offset.rawValue])
+                replicaManager.maintenance.removeSegmentsBelowStart(of: self)
+                fetchWatches.noteChange()
+                // Wake parked follower fetches so that their responses carry the new log start offset.
+                fetchWatches.fireFollowers()
+            }
+        } catch {
+            storageFailed(error)
+            return DeletionOutcome(error: .kafkaStorageError)
+        }
+        let low = lowWatermark
+        if low >= offset { return DeletionOutcome(lowWatermark: low) }
+        deletionWaiters.append(DeletionWaiter(part, upTo: offset, until: deadline, operation))
+        return nil
+    }
+
+    /// The lowest log start offset among the live replicas, or -1 if one of them has not reported it yet.
+    var lowWatermark: Offset {
+        guard let leader else { return .none }
+        return leader.lowestLogStart(own: log.logStartOffset) { id in
+            context.image.broker(id)?.isFenced == false
+        }
+    }
+
+    /// Completes the deletions that the low watermark has reached. Called when a follower fetches or a broker changes
+    /// state.
+    func finishDeletions() {
+        guard !deletionWaiters.isEmpty else { return }
+        let low = lowWatermark
+        for waiter in deletionWaiters where waiter.offset <= low {
+            waiter.finish(DeletionOutcome(lowWatermark: low))
+        }
+        deletionWaiters.removeAll { $0.isDone }
+    }
+
+    /// Fails the deletions whose deadline has passed with REQUEST_TIMED_OUT.
+    func expireDeletions(at now: Instant) {
+        let outcome = DeletionOutcome(error: .requestTimedOut, lowWatermark: lowWatermark)
+        for waiter in deletionWaiters where waiter.deadline <= now { waiter.finish(outcome) }
+        deletionWaiters.removeAll { $0.isDone }
+    }
+
+    /// Fails all pending deletions because this replica is no longer the leader.
+    func failDeletions(_ error: ErrorCode) {
+        let waiters = deletionWaiters
+        deletionWaiters = []
+        for waiter in waiters { waiter.finish(DeletionOutcome(error: error)) }
+    }
+}

@@ -1,0 +1,258 @@
+package import LogManager
+package import LogStorage
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Replication
+internal import ServerCore
+internal import Telemetry
+
+/// Moves a replica between the log directories of this broker.
+extension Partition {
+    /// Blocks appends until `thaw` is called.
+    func freeze() {
+        isFrozen = true
+        replicaManager.followerListener?.fetchAgain(self)
+    }
+
+    func thaw() {
+        guard isFrozen else { return }
+        isFrozen = false
+        replicaManager.followerListener?.fetchAgain(self)
+    }
+
+    /// Starts moving the replica to `target`, or resumes from the log that was `copied` before a restart. Cancels a
+    /// move to any other directory. If `target` is the current directory, the call only cancels.
+    package func move(to target: LogDirectoryHandle, resuming copied: PartitionLog? = nil) {
+        if let future, future.directory === target { return }
+        let wasRenewed = future?.renewal != nil
+        endMove()
+        defer { if wasRenewed { lookAgainAtHoles() } }
+        guard target !== directory else {
+            // This copy belonged to a resync from the leader. A new resync starts if the log is still corrupt.
+            if let copied { replicaManager.placement.remove(copied, of: self, in: target, after: .zero) }
+            return
+        }
+        copy(into: target, resuming: copied)
+    }
+
+    /// Rebuilds the log, fetching the section that may have been compacted from the leader. Fetching only the corrupt
+    /// range could resurrect deleted keys, because each replica compacts independently. If the replica is being moved,
+    /// the new log is built in the target directory. Returns false if the resync cannot start now.
+    func renew() -> Bool {
+        if future?.renewal != nil { return true }
+        let target = future?.directory ?? directory
+        guard case .follower(let leader) = role, hasRoomForCopy(in: target) else { return false }
+        endMove()
+        // The cleaner checkpoint of this log must not be applied to the copy.
+        log.forgetCompactions()
+        context.controlPlane?.run { $0.requestCheckpoints() }
+        copy(
+            into: target,
+            renewal: Renewal(
+                leader: leader, epoch: assigned.leaderEpoch, end: highWatermark,
+                reader: ReplicaReader(self, replicaManager: replicaManager)))
+        return future != nil
+    }
+
+    /// Abandons a resync. The replica keeps its current log, and a move to another directory starts again from that
+    /// log.
+    func endRenewal() {
+        guard let target = future?.directory else { return }
+        endMove()
+        move(to: target)
+    }
+
+    /// Returns true if `target` has at least twice the log's size in free space.
+    private func hasRoomForCopy(in target: LogDirectoryHandle) -> Bool {
+        do throws(FileError) {
+            let free = try context.node.world.fileSystem.freeBytes(at: target.path)
+            return !target.isFull && log.size <= free / 2
+        } catch {
+            context.node.log.warn("diskNotMeasured", ["directory": target.path, "cause": error])
+            return false
+        }
+    }
+
+    private func copy(
+        into target: LogDirectoryHandle, resuming copied: PartitionLog? = nil,
+        renewal: Renewal? = nil
+    ) {
+        do throws(LogError) {
+            try log.endCompaction()
+            let copy =
+                if let copied { try resumed(copied) } else { try emptyCopy(in: target) }
+            let made = FutureReplica(copy, in: target, of: self, renewal)
+            future = made
+            replicaManager.storage.took(target)
+            context.node.log.info("replicaMoves", ["partition": name, "to": target.path])
+            made.start()
+        } catch {
+            context.node.log.error(
+                "replicaNotMoved", ["partition": name, "to": target.path, "cause": error])
+            if error.isNoSpace { target.noteFull() } else { replicaManager.failed(target, error, name) }
+        }
+    }
+
+    /// True if the log is compacted now or was compacted earlier, so its offsets may have gaps.
+    var mayHaveGaps: Bool { settings.cleaning != nil || log.cleanedUpTo > log.logStartOffset }
+
+    /// Prepares a copy left by a previous run for reuse. Empties the copy if it may no longer match the log.
+    private func resumed(_ copy: PartitionLog) throws(LogError) -> PartitionLog {
+        copy.configuration = settings.log
+        try copy.unmarkCopy()
+        // The log may have been compacted while the copy was not being updated.
+        if mayHaveGaps || !begins(with: copy) {
+            try copy.truncateFully(andStartAt: log.logStartOffset, now: context.loop.wallTime)
+        }
+        return copy
+    }
+
+    /// Returns true if the copy is a prefix of the log from the log start offset on. A power loss can drop different
+    /// data from each and can undo a truncation. Two logs that have the same leader epoch at an offset are identical up
+    /// to that offset (KIP-101).
+    private func begins(with copy: PartitionLog) -> Bool {
+        guard let epoch = copy.latestEpoch, copy.logStartOffset <= log.logStartOffset else {
+            return false
+        }
+        let own = log.endOffset(of: epoch)
+        return own.epoch == epoch && own.offset >= copy.logEndOffset
+    }
+
+    private func emptyCopy(in target: LogDirectoryHandle) throws(LogError) -> PartitionLog {
+        let id = UUID.random { context.node.world.entropy.next() }
+        let copy = try PartitionLog.open(
+            name, topicID: key.topicID, in: target.path(ofFuture: name, id),
+            configuration: settings.log, on: context.node.world.fileSystem, now: context.loop.wallTime)
+        try copy.truncateFully(andStartAt: log.logStartOffset, now: context.loop.wallTime)
+        // Create the directory now, because a restart resumes the move only if it finds that directory.
+        if log.isOnDisk { try copy.makeFiles() }
+        return copy
+    }
+
+    /// Cancels a move. The partial copy has no readers, so it is deleted immediately unless its directory is offline.
+    func endMove() {
+        guard let ended = future else { return }
+        future = nil
+        ended.stop()
+        if ended.renewal != nil { holesAreLeft() }
+        thaw()
+        replicaManager.storage.released(ended.directory)
+        guard !ended.directory.isOffline else { return }
+        replicaManager.placement.remove(ended.log, of: self, in: ended.directory, after: .zero)
+    }
+
+    /// Writes a marker file recording that the log is moving to `target`. The marker stays until the controller has
+    /// recorded the new directory. Blocks on disk I/O.
+    func noteMove(to target: LogDirectoryHandle) throws(LogError) {
+        guard target !== directory, log.isOnDisk, context.image.metadataVersion.hasDirectories else {
+            return
+        }
+        let mark = MoveMark(key, to: target.id, from: directory.path)
+        do throws(FileError) {
+            try mark.write(on: context.node.world.fileSystem)
+            replicaManager.placement.moveMarks.append(mark)
+        } catch {
+            guard error.kind == .noSpace else { throw .file(error) }
+            // A full disk must not prevent a replica from moving off it.
+            context.node.log.warn("moveNotNoted", ["partition": name, "cause": error])
+        }
+    }
+
+    /// Replaces the current log, which has already been renamed, with the complete and durable copy. Blocks briefly on
+    /// disk I/O. Restores the old log if the copy cannot be renamed or opened.
+    ///
+    /// The old log is renamed first. If the process crashes between the two renames, the next startup finds a future
+    /// log without a current log and promotes it.
+    ///
+    /// - Parameter path: The path of the renamed old log, or nil if it has no files.
+    func exchange(for moved: FutureReplica, leaving path: String?) throws(LogError) {
+        let (old, oldDirectory, new) = (log, directory, moved.directory)
+        precondition(
+            moved.log.logEndOffset == old.logEndOffset, "nothing was appended since the last piece")
+        let opened: PartitionLog
+        do throws(LogError) {
+            opened = try openInPlace(moved)
+        } catch {
+            comeBack(from: path, instead: moved)
+            throw error
+        }
+        old.letGo()
+        if let path {
+            oldDirectory.checkpointsOutlive(name)
+            replicaManager.placement.remove(path, of: self, in: oldDirectory)
+        }
+        future = nil
+        replicaManager.storage.released(oldDirectory)
+        install(opened, in: new)
+        holes.removeAll()
+        replicaManager.corruptionListener?.logReplaced(key)
+        if new.mayInherit(name) { log.recoveryPointUnknown() }
+        context.controlPlane?.run { $0.requestCheckpoints() }
+        context.node.log.info(
+            "replicaMoved", ["partition": name, "from": oldDirectory.path, "to": new.path])
+    }
+
+    /// Renames the copy to the partition's directory name and reopens it there.
+    private func openInPlace(_ moved: FutureReplica) throws(LogError) -> PartitionLog {
+        let (fileSystem, new) = (context.node.world.fileSystem, moved.directory)
+        let target = new.path(of: name)
+        if moved.log.isOnDisk {
+            do throws(FileError) {
+                try fileSystem.rename(moved.log.directory, to: target)
+            } catch {
+                throw .file(error)
+            }
+            do throws(FileError) {
+                try fileSystem.syncDirectory(new.path)
+            } catch {
+                throw .file(error.ofSync)
+            }
+        }
+        let end = log.logEndOffset
+        let opened = try PartitionLog.open(
+            name, topicID: key.topicID, in: target, configuration: settings.log,
+            history: LogHistory(
+                recoveryPoint: end, logStartOffset: log.logStartOffset,
+                cleanedUpTo: log.cleanedUpTo),
+            on: fileSystem, now: context.loop.wallTime)
+        precondition(opened.logEndOffset == end, "a durable log is found again as it was")
+        return opened
+    }
+
+    /// Rolls back a failed swap. The copy gets its future name back, or the next startup would find two current logs.
+    private func comeBack(from path: String?, instead moved: FutureReplica) {
+        let (fileSystem, target) = (context.node.world.fileSystem, moved.directory.path(of: name))
+        do throws(FileError) {
+            if moved.log.isOnDisk, !fileSystem.exists(moved.log.directory) {
+                try fileSystem.rename(target, to: moved.log.directory)
+            }
+        } catch {
+            context.node.log.error("copyNotRenamed", ["path": target, "cause": error])
+        }
+        guard let path else { return }
+        do throws(LogError) {
+            try log.comeBack(from: path)
+        } catch {
+            replicaManager.failed(directory, error, name)
+        }
+    }
+
+    /// Switches the partition to `opened`, which contains the same records as the previous log.
+    private func install(_ opened: PartitionLog, in new: LogDirectoryHandle) {
+        let isFollowing = follower != nil
+        if isFollowing { replicaManager.followerListener?.followingEnded(self) }
+        if new !== directory { commitStage = .idle }
+        replaceLog(opened, in: new)
+        isFrozen = false
+        do throws(LogError) {
+            if let leader { try log.beginEpoch(leader.leaderEpoch) }
+        } catch {
+            storageFailed(error)
+        }
+        log.highWatermarkAdvanced(to: highWatermark)
+        if isFollowing { replicaManager.followerListener?.followingBegan(self) }
+        syncIfNeeded()
+        replicaManager.placement.tellDirectory(of: self)
+    }
+}

@@ -1,0 +1,394 @@
+internal import Bytes
+package import LogManager
+package import LogStorage
+package import Model
+internal import Ports
+package import Replication
+package import ServerCore
+internal import Telemetry
+
+/// A partition replica hosted on this broker, with its log, its role and its waiting requests. It corresponds to
+/// Kafka's `Partition` and is confined to one event loop.
+///
+/// The `LeaderReplica` and `FollowerReplica` state machines make the replication decisions. This class performs the
+/// appends, reads and truncations, and completes waiting requests. The shard's `GroupCommit` batches the syncs.
+package final class Partition {
+    /// The replica's role in the current leader epoch.
+    enum RoleKind: Equatable {
+        case leader
+        case follower(of: BrokerID)
+        /// The partition has no leader, or the log is offline.
+        case idle
+    }
+
+    package let key: PartitionKey
+    package let name: TopicPartition
+    package private(set) var log: PartitionLog
+    package private(set) var directory: LogDirectoryHandle
+    /// The future replica, while the log is being copied to another log directory.
+    package var future: FutureReplica?
+    /// True while appends are blocked because the future log is about to replace the current log.
+    var isFrozen = false
+    package unowned let replicaManager: ReplicaManager
+    package let context: ShardContext
+    package var settings: TopicSettings
+    /// The state last applied from the metadata.
+    package private(set) var assigned: AssignedState
+
+    /// The leader state machine, or nil if this replica is not the leader.
+    package var leader: LeaderReplica?
+    /// The follower state machine, or nil if this replica is not a follower.
+    package var follower: FollowerReplica?
+    /// The cache ticket of the last batch appended as leader, if that batch was small enough to cache.
+    var newest: NewestBatches.Ticket?
+    /// The high watermark while the replica is neither leader nor follower.
+    private var idleHighWatermark: Offset
+
+    var produceWaiters: [ProduceWaiter] = []
+    var deletionWaiters: [DeletionWaiter] = []
+    var fetchWatches = WatchList()
+    /// The end of the last batch that was appended with `acks=0` or `acks=1` while this replica has been the leader.
+    var uncommittedAckEnd = Offset.zero
+    /// Reads that wait for the high watermark to reach an offset.
+    var readBarriers: [(offset: Offset, barrier: ReadBarrier)] = []
+    /// The coordinator that stores its state in this partition. Set only on the leader.
+    package weak var coordinator: (any PartitionCoordinator)?
+    /// The share partitions of the share groups that consume this partition while this replica is the leader.
+    package var sharers: [any PartitionReader] = []
+    /// The partition's sync state, managed by `GroupCommit`.
+    var commitStage = GroupCommit.Stage.idle
+    /// True while the `flush.ms` timer is scheduled.
+    private var isFlushArmed = false
+    /// The corrupt ranges found in this log that have not been repaired.
+    var holes: [Hole] = []
+    /// The leadership transfer in progress, if this leader has a corrupt range and is looking for a successor.
+    var handover: LeadershipHandover?
+    /// True after the log directory has failed. Reads and writes then return KAFKA_STORAGE_ERROR.
+    package private(set) var isOffline = false
+
+    init(
+        key: PartitionKey, name: TopicPartition, log: PartitionLog, directory: LogDirectoryHandle,
+        settings: TopicSettings, highWatermark: Offset, replicaManager: ReplicaManager
+    ) {
+        self.key = key
+        self.name = name
+        self.log = log
+        self.directory = directory
+        self.settings = settings
+        assigned = .unknown
+        self.replicaManager = replicaManager
+        context = replicaManager.context
+        idleHighWatermark = min(max(highWatermark, log.logStartOffset), log.logEndOffset)
+        log.highWatermarkAdvanced(to: idleHighWatermark)
+    }
+
+    /// Replaces the log with another one that contains the same records.
+    func replaceLog(_ log: PartitionLog, in directory: LogDirectoryHandle) {
+        self.log = log
+        self.directory = directory
+    }
+
+    /// True while appends are temporarily blocked: after a truncation until the checkpoint is written, or during a log
+    /// swap.
+    var isHeld: Bool { isFrozen || log.isRecoveryPointLowered }
+
+    var role: RoleKind {
+        if leader != nil { return .leader }
+        if let follower { return .follower(of: follower.leader) }
+        return .idle
+    }
+
+    package var highWatermark: Offset {
+        leader?.highWatermark ?? follower?.highWatermark ?? idleHighWatermark
+    }
+
+    /// Returns the offset up to which `reader` may read, exclusive.
+    package func readableEnd(for reader: FetchReader) -> Offset {
+        switch reader {
+        case .follower: log.logEndOffset
+        case .consumer(let readCommitted, _):
+            readCommitted ? log.lastStableOffset(highWatermark: highWatermark) : highWatermark
+        }
+    }
+
+    /// The leader hint for a NOT_LEADER_OR_FOLLOWER response (KIP-951).
+    package var currentLeader: FetchAnswer.Leader {
+        FetchAnswer.Leader(id: assigned.leader, epoch: assigned.leaderEpoch)
+    }
+
+    // MARK: Roles
+
+    /// Applies partition state from the metadata or, if `isAnswer` is true, from an AlterPartition response. Ignores
+    /// older partition epochs. The current epoch is applied again only to complete a response: a response has no
+    /// replica list, and replicas removed from the ISR still count until the metadata confirms their removal.
+    func apply(_ state: AssignedState, isAnswer: Bool = false) {
+        let isTold =
+            state.replicas == assigned.replicas && (isAnswer || leader?.leaving.isEmpty != false)
+        guard
+            state.partitionEpoch > assigned.partitionEpoch
+                || (state.partitionEpoch == assigned.partitionEpoch && !isTold)
+        else { return }
+        guard !isOffline else {
+            assigned = state
+            return
+        }
+        let before = assigned
+        assigned = state
+        fetchWatches.noteChange()
+        if state.leader == context.nodeID {
+            lead(state, isAnswer: isAnswer)
+        } else if state.leader == .none {
+            stepDown()
+        } else {
+            follow(state)
+        }
+        if before.leaderEpoch != state.leaderEpoch || before.leader != state.leader {
+            context.node.log.debug(
+                "leaderChanged",
+                [
+                    "partition": name, "leader": state.leader.rawValue,
+                    "epoch": state.leaderEpoch.rawValue, "logEnd": log.logEndOffset.rawValue,
+                    "highWatermark": highWatermark.rawValue,
+                ])
+            lookAgainAtHoles()
+        }
+    }
+
+    /// Returns true if the log has a newer leader epoch than the metadata, which means that metadata was lost. The
+    /// replica must not lead until the metadata has caught up.
+    private func isNewer(_ log: PartitionLog, than state: AssignedState) -> Bool {
+        guard let latest = log.latestEpoch, latest > state.leaderEpoch else { return false }
+        context.node.log.error(
+            "metadataOlderThanLog",
+            [
+                "partition": name, "leaderEpoch": state.leaderEpoch.rawValue,
+                "logEpoch": latest.rawValue,
+            ])
+        return true
+    }
+
+    private func lead(_ state: AssignedState, isAnswer: Bool) {
+        if leader?.leaderEpoch == state.leaderEpoch {
+            let moved =
+                leader?.stateChanged(state, isAnswer: isAnswer, now: context.loop.now) ?? false
+            if moved { highWatermarkMoved() }
+            // Another state change has superseded the pending proposal, so propose it again.
+            if let change = leader?.recoveryFinished() { replicaManager.propose(change, for: self) }
+            return
+        }
+        let known = highWatermark
+        guard !isNewer(log, than: state) else {
+            stepDown()
+            return
+        }
+        // Record the epoch's start offset first, so that queries for the previous epoch's end are correct (KIP-101).
+        do throws(LogError) {
+            try log.beginEpoch(state.leaderEpoch)
+        } catch {
+            stepDown()
+            storageFailed(error)
+            return
+        }
+        // A re-elected leader does not truncate, so its waiting produce requests can commit in the new epoch.
+        if leader == nil { stepDown() }
+        leader = LeaderReplica(
+            id: context.nodeID, state: state, logEnd: log.logEndOffset, durableEnd: countedEnd,
+            highWatermark: known, minInSync: settings.minInSync, now: context.loop.now)
+        replicaManager.partitionListener?.leadershipBegan(self, state.leaderEpoch)
+        fetchWatches.fireAll()
+        syncIfNeeded()
+        if leader?.begin() == true { highWatermarkMoved() }
+        if state.isRecovering, let change = leader?.recoveryFinished() {
+            replicaManager.propose(change, for: self)
+        }
+    }
+
+    private func follow(_ state: AssignedState) {
+        if follower?.leaderEpoch == state.leaderEpoch {
+            follower?.stateChanged(state)
+            return
+        }
+        let known = highWatermark
+        stepDown()
+        follower = FollowerReplica(
+            state: state, logEnd: log.logEndOffset, acknowledgedEnd: countedEnd,
+            highWatermark: known)
+        syncIfNeeded()
+        replicaManager.followerListener?.followingBegan(self)
+    }
+
+    /// Leaves the current role. Waiting produce requests fail with NOT_LEADER_OR_FOLLOWER, and waiting fetches are
+    /// woken.
+    private func stepDown() {
+        idleHighWatermark = highWatermark
+        if leader != nil {
+            leader = nil
+            uncommittedAckEnd = .zero
+            handover?.end()
+            replicaManager.partitionListener?.leadershipEnded(self)
+            failWaiters(.notLeaderOrFollower)
+            fetchWatches.fireAll()
+        }
+        if follower != nil {
+            follower = nil
+            replicaManager.followerListener?.followingEnded(self)
+            fetchWatches.fireAll()
+        }
+    }
+
+    /// The end offset that counts for acknowledgements: the durable end with `flush.before.ack`, otherwise the log end.
+    var countedEnd: Offset {
+        settings.flushBeforeAck ? log.keptEnd : log.logEndOffset
+    }
+
+    /// Applies a topic configuration change. Relaxed settings take effect only after `useNewSettings`.
+    func apply(_ settings: TopicSettings) {
+        self.settings = settings
+        log.configuration = settings.log
+        future?.log.configuration = settings.log
+        replicaManager.partitionsWithNewSettings.append(self)
+        guard let minInSync = leader?.minInSync, settings.minInSync > minInSync else { return }
+        // A higher minimum commits nothing by itself, but an ISR expansion that failed may have held records back.
+        if leader?.minInSyncChanged(to: settings.minInSync) == true { highWatermarkMoved() }
+    }
+
+    /// Applies relaxed settings once the partition state is as recent as they are. Applied earlier, they could commit
+    /// records wrongly: a leader that was cut off may receive a lower `min.insync.replicas` and its successor's
+    /// election in the same metadata update.
+    func useNewSettings() {
+        if leader?.minInSyncChanged(to: settings.minInSync) == true { highWatermarkMoved() }
+        // `flush.before.ack` may have changed.
+        if role != .idle { syncIfNeeded() }
+    }
+
+    // MARK: Progress
+
+    /// True if a truncation has not been synced yet. A follower must not fetch until it is. Otherwise a newer high
+    /// watermark could be checkpointed first, and truncated records that reappear after a power loss would count as
+    /// committed.
+    var awaitsCut: Bool { log.isCutUnsynced && settings.flushBeforeAck }
+
+    /// True if this follower may send its log end offset as its fetch offset: the log is as durable as the topic
+    /// requires.
+    var mayPromiseEnd: Bool {
+        follower.map { $0.acknowledgedEnd == $0.logEnd } == true && !awaitsCut
+    }
+
+    /// Acknowledges the log end offset locally, after a sync if the topic requires one.
+    func syncIfNeeded() {
+        guard log.durableOffset < log.logEndOffset || awaitsCut else {
+            acknowledged(upTo: log.logEndOffset)
+            return
+        }
+        if settings.flushBeforeAck {
+            replicaManager.groupCommit.add(self)
+        } else {
+            acknowledged(upTo: log.logEndOffset)
+            syncByPolicy()
+        }
+    }
+
+    /// Applies `flush.messages` and `flush.ms` to a topic that does not sync before acknowledging.
+    private func syncByPolicy() {
+        guard log.logEndOffset - log.durableOffset < settings.flushMessages else {
+            replicaManager.groupCommit.add(self)
+            return
+        }
+        guard let interval = settings.flushInterval, !isFlushArmed else { return }
+        isFlushArmed = true
+        context.loop.arm(at: context.loop.now + interval) { [weak self] in
+            guard let self else { return }
+            self.isFlushArmed = false
+            if !self.isOffline { self.replicaManager.groupCommit.add(self) }
+        }
+    }
+
+    /// Records that all offsets below `end` are durable locally, or that the topic does not require a sync.
+    func acknowledged(upTo end: Offset) {
+        if leader != nil {
+            // A leader never truncates, so the log cannot have been truncated since the sync began.
+            if leader?.acknowledgedBySelf(upTo: min(end, log.logEndOffset)) == true {
+                highWatermarkMoved()
+            }
+        } else if follower != nil {
+            follower?.acknowledged(upTo: min(end, log.logEndOffset))
+            replicaManager.followerListener?.followerAdvanced(self)
+        }
+    }
+
+    /// Completes produce requests and wakes readers after the high watermark has advanced.
+    func highWatermarkMoved() {
+        let committed = highWatermark
+        log.highWatermarkAdvanced(to: committed)
+        if leader != nil { finishWaiters(upTo: committed) }
+        coordinator?.highWatermarkMoved()
+        fetchWatches.fireForHighWatermark()
+        for sharer in sharers { sharer.logAdvanced() }
+        releaseReadBarriers(upTo: committed)
+    }
+
+    /// Inserts a waiter in order of required offset. A retried batch may wait for a lower offset than earlier waiters.
+    func wait(_ waiter: ProduceWaiter) {
+        var place = produceWaiters.count
+        while place > 0, produceWaiters[place - 1].requiredOffset > waiter.requiredOffset {
+            place -= 1
+        }
+        produceWaiters.insert(waiter, at: place)
+    }
+
+    /// Removes timed-out waiters from the front of the list, because the high watermark may not advance for a long
+    /// time.
+    func dropExpiredWaiters() {
+        produceWaiters.removeFirst(produceWaiters.prefix { $0.isDone }.count)
+    }
+
+    private func finishWaiters(upTo committed: Offset) {
+        var count = 0
+        let failure = leader?.hasEnoughInSync == true ? nil : ErrorCode.notEnoughReplicasAfterAppend
+        while count < produceWaiters.count,
+            produceWaiters[count].isDone || produceWaiters[count].requiredOffset <= committed
+        {
+            produceWaiters[count].finish(failure: failure)
+            count += 1
+        }
+        produceWaiters.removeFirst(count)
+    }
+
+    private func failWaiters(_ error: ErrorCode) {
+        let waiters = produceWaiters
+        produceWaiters = []
+        for waiter in waiters { waiter.finish(failure: error) }
+        failDeletions(error)
+        releaseReadBarriers(upTo: Offset(.max))
+    }
+
+    /// Handles a storage error. A full disk blocks writes until space is freed. Any other error fails the log
+    /// directory, and the replica stays offline until the broker restarts.
+    func storageFailed(_ error: LogError) {
+        replicaManager.storageFailed(error, in: self)
+    }
+
+    /// Fails the log directory after any sync error, even a full disk, because written data may have been lost.
+    func syncFailed(_ error: FileError, in directory: LogDirectoryHandle) {
+        replicaManager.failed(directory, .file(error), name)
+    }
+
+    /// Called by the shard for every replica of a failed directory.
+    func goOffline() {
+        guard !isOffline else { return }
+        stepDown()
+        isOffline = true
+        endMove()
+        failWaiters(.kafkaStorageError)
+        fetchWatches.fireAll()
+    }
+
+    /// Shuts the replica down because its topic was deleted or it was reassigned to another broker.
+    func retire() {
+        stepDown()
+        endMove()
+        isOffline = true
+        failWaiters(.unknownTopicOrPartition)
+        fetchWatches.fireAll()
+    }
+}

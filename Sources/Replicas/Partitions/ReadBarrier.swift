@@ -1,0 +1,81 @@
+internal import Model
+internal import Ports
+internal import Replication
+internal import ServerCore
+
+/// A read that is delayed until the records that were acknowledged before it arrived are below the high watermark.
+///
+/// Kafka advances the high watermark during the append if the leader is the only in-sync replica, so a client reads its
+/// own `acks=1` write. Here the high watermark waits for the sync and `acks=1` does not. The barrier closes that gap on
+/// the read path, so that producers do not wait and consumers never see records that are not on disk (decision 0080).
+final class ReadBarrier {
+    /// The longest delay. After it the read is served from the current high watermark.
+    static let waitMax = Duration.seconds(2)
+
+    private let loop: any Loop
+    private var pendingCount: Int
+    private var read: (() -> Void)?
+    fileprivate var timer: TimerID?
+
+    fileprivate init(loop: any Loop, partitionCount: Int, read: @escaping () -> Void) {
+        self.loop = loop
+        self.read = read
+        pendingCount = partitionCount
+    }
+
+    fileprivate func partitionPassed() {
+        pendingCount -= 1
+        guard pendingCount == 0, let read = read.take() else { return }
+        if let timer = timer.take() { loop.disarm(timer) }
+        // The partition that calls this may be in the middle of a state change.
+        loop.atEndOfTurn(read)
+    }
+
+    fileprivate func timedOut() {
+        timer = nil
+        read.take()?()
+    }
+}
+
+extension ReplicaManager {
+    /// Runs `read` once the high watermarks of `keys` cover the records that are acknowledged now, as far as they only
+    /// wait for this broker's disk. Runs it immediately if they already do, and after `ReadBarrier.waitMax` at the
+    /// latest.
+    func afterAcknowledgedWrites(to keys: some Sequence<PartitionKey>, read: @escaping () -> Void) {
+        var seen: Set<PartitionKey> = []
+        var lagging: [(partition: Partition, offset: Offset)] = []
+        for key in keys {
+            guard let partition = partitions[key], let offset = partition.readBarrierOffset,
+                seen.insert(key).inserted
+            else { continue }
+            lagging.append((partition, offset))
+        }
+        guard !lagging.isEmpty else { return read() }
+        let barrier = ReadBarrier(loop: context.loop, partitionCount: lagging.count, read: read)
+        for (partition, offset) in lagging { partition.readBarriers.append((offset, barrier)) }
+        barrier.timer = context.loop.arm(at: context.loop.now + ReadBarrier.waitMax) { [lagging] in
+            for (partition, _) in lagging {
+                partition.readBarriers.removeAll { $0.barrier === barrier }
+            }
+            barrier.timedOut()
+        }
+    }
+}
+
+extension Partition {
+    /// The offset that the high watermark must reach before a consumer's read is served; nil if the read need not wait.
+    var readBarrierOffset: Offset? {
+        guard uncommittedAckEnd > highWatermark, leader?.commitsWithoutFollowers == true else {
+            return nil
+        }
+        return uncommittedAckEnd
+    }
+
+    /// Releases the barriers that wait for `offset` or an earlier one.
+    func releaseReadBarriers(upTo offset: Offset) {
+        guard !readBarriers.isEmpty else { return }
+        let passed = readBarriers.filter { $0.offset <= offset }
+        readBarriers.removeAll { $0.offset <= offset }
+        for (_, barrier) in passed { barrier.partitionPassed() }
+    }
+}

@@ -1,0 +1,62 @@
+package import Model
+package import Transactions
+
+/// Observes the leadership of a shard's partitions.
+package protocol PartitionListener: AnyObject {
+    /// Called after this broker has become the partition's leader, or has started a new leader epoch.
+    func leadershipBegan(_ partition: Partition, _ epoch: LeaderEpoch)
+    /// Called after this broker has lost the partition's leadership.
+    func leadershipEnded(_ partition: Partition)
+}
+
+/// Observes a shard's follower replicas in order to fetch records for them.
+package protocol FollowerListener: AnyObject {
+    /// Called after the partition has become a follower.
+    func followingBegan(_ partition: Partition)
+    /// Called when the partition stops following its leader.
+    func followingEnded(_ partition: Partition)
+    /// Called when the follower can acknowledge a higher offset.
+    func followerAdvanced(_ partition: Partition)
+    /// Called when the follower's log start or end offset differs from what it last sent to the leader.
+    func fetchAgain(_ partition: Partition)
+    /// Called when a log directory has stalled.
+    func directoryStalled(_ directory: DirectoryID)
+}
+
+/// Observes corruption in a shard's logs.
+package protocol CorruptionListener: AnyObject {
+    /// Called when a read has found corrupt data in `range`.
+    func damageRead(in key: PartitionKey, _ range: Range<Offset>)
+    /// Called after the log's corrupt segments have been repaired or replaced.
+    func damageEnded(in key: PartitionKey)
+    /// Called after the whole log has been replaced.
+    func logReplaced(_ key: PartitionKey)
+}
+
+/// Checks with the transaction coordinator that a partition is part of a producer's transaction (KIP-890).
+package protocol TransactionVerifier: AnyObject {
+    /// Adds the partition to the transaction, or only verifies it if `isQuestion` is true. `done` runs on this loop.
+    func enlist(_ request: EnlistRequest, isQuestion: Bool, _ done: @escaping (ErrorCode) -> Void)
+    /// Called when the leader rejects batches because their verification has failed.
+    func verificationFailed()
+}
+
+/// A coordinator that stores its state in a partition, as that partition sees it.
+package protocol PartitionCoordinator: AnyObject {
+    /// The error with which the coordinator rejects requests, or nil if it accepts them.
+    var refusal: ErrorCode? { get }
+    /// Called after the partition's high watermark has advanced.
+    func highWatermarkMoved()
+    /// Called after a transaction marker has been appended. It is committed at `requiredOffset`.
+    func transactionEnded(_ end: TransactionEnd, requiredOffset: Offset)
+}
+
+/// A reader that keeps state for a partition while this broker leads it, such as a share partition.
+package protocol PartitionReader: AnyObject {
+    /// Called after the partition's high watermark has advanced.
+    func logAdvanced()
+    /// Called after this broker has started a new leader epoch.
+    func leaderEpochChanged(to epoch: LeaderEpoch)
+    /// Called after this broker has lost the partition's leadership.
+    func leadershipEnded()
+}

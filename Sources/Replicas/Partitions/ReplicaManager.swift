@@ -1,0 +1,179 @@
+package import LogManager
+internal import LogStorage
+internal import Metadata
+package import Model
+package import Ports
+package import Replication
+package import ServerCore
+internal import Telemetry
+
+/// The replicas that one event loop owns, and the state that their reads and writes share.
+///
+/// Components that build on the replicas hold the manager strongly. The manager reaches them only through its
+/// listeners, which are unowned (decision 0062): the owner of the manager sets them and keeps them alive.
+package final class ReplicaManager {
+    package let context: ShardContext
+    let groupCommit: GroupCommit
+    package var partitions: [PartitionKey: Partition] = [:]
+    package let storage: BrokerStorage
+    /// The number of searches by timestamp that are waiting for a background thread.
+    var backgroundSearches = 0
+    var appendAllowance = AppendAllowance()
+    /// The bytes of records that the current read may still copy into its response.
+    var copyAllowance = ReplicaManager.copiedBytesMax
+    var newestBatches = NewestBatches()
+    /// The partitions whose settings changed in the metadata update that is being applied.
+    var partitionsWithNewSettings: [Partition] = []
+    package private(set) lazy var descriptors = DescriptorRelief(self)
+    /// The followers that have stopped fetching while this broker has no lease.
+    package var isolation = LeaderIsolation.Status()
+    package let topicSettings: TopicSettingsCache
+    package private(set) lazy var placement = ReplicaPlacement(self)
+    package private(set) lazy var maintenance = LogMaintenance(self)
+    /// The transactional batches that are waiting for their coordinator.
+    package private(set) lazy var enlistments = Enlistments(self)
+    /// The replica managers of all shards by index, this one included. Set before the loops serve.
+    package var peers: [LoopBound<ReplicaManager>] = []
+
+    package unowned var partitionListener: (any PartitionListener)?
+    package unowned var followerListener: (any FollowerListener)?
+    package unowned var corruptionListener: (any CorruptionListener)?
+    package unowned var transactionVerifier: (any TransactionVerifier)?
+
+    package init(context: ShardContext, storage: BrokerStorage) {
+        self.context = context
+        self.storage = storage
+        groupCommit = GroupCommit(loop: context.loop, metrics: context.metrics)
+        topicSettings = TopicSettingsCache(context: context)
+    }
+
+    /// Returns the error for a partition that this shard does not host: it is unknown, offline or on another broker.
+    package func absence(of key: PartitionKey) -> FetchAnswer {
+        guard let topic = context.image.topic(key.topicID), let state = topic.partition(key.partition)
+        else {
+            return .failure(.unknownTopicOrPartition)
+        }
+        if state.replicas.contains(context.nodeID) { return .failure(.kafkaStorageError) }
+        return .failure(
+            .notLeaderOrFollower, leader: .init(id: state.leader ?? .none, epoch: state.leaderEpoch)
+        )
+    }
+
+    /// All partitions sorted by name, for code that must not depend on hash order.
+    var partitionsInOrder: [Partition] { partitions.values.sorted { $0.name < $1.name } }
+
+    // MARK: ISR changes
+
+    func isEligibleForISR(_ broker: BrokerID, _ epoch: BrokerEpoch) -> Bool {
+        context.image.isEligible(broker, epoch: epoch)
+    }
+
+    /// Sends an ISR change to the controller. The result is delivered to `proposalAnswered`.
+    func propose(_ change: ISRChange, for partition: Partition) {
+        context.metrics.isrChangeProposed(
+            isShrink: change.members.count < partition.assigned.inSyncReplicas.count)
+        let name = partition.name
+        let isr = change.members.map { "\($0.id.rawValue)" }.joined(separator: ",")
+        context.node.log.info(
+            "isrChangeProposed",
+            [
+                "partition": name, "isr": isr, "partitionEpoch": change.partitionEpoch.rawValue,
+            ])
+        let proposal = ISRProposal(key: partition.key, change: change, shard: context.index)
+        context.controlPlane?.run { $0.propose(proposal) }
+    }
+
+    /// Handles the controller's response to an ISR change.
+    package func proposalAnswered(_ proposal: ISRProposal, _ verdict: ISRVerdict) {
+        guard let partition = partitions[proposal.key] else { return }
+        switch verdict {
+        case .state(let state):
+            // A completed reassignment may have started a new leader epoch. That change is applied from the metadata.
+            guard state.leader == context.nodeID, partition.leader?.leaderEpoch == state.leaderEpoch else {
+                return
+            }
+            // The response has no replica list, but an ISR change does not modify that list.
+            partition.apply(
+                state.with(replicas: partition.assigned.replicas), isAnswer: true)
+            // An unchanged partition epoch means that the controller made no change.
+            if state.partitionEpoch == proposal.change.partitionEpoch {
+                partition.leader?.changeFailed(proposal.change)
+            }
+        case .notMade:
+            partition.leader?.changeFailed(proposal.change)
+            partition.handover?.end()
+        case .overtaken, .again:
+            break
+        }
+    }
+
+    // MARK: Storage
+
+    /// Marks the partition's directory as full if it ran out of space, and as failed after any other error.
+    func storageFailed(_ error: LogError, in partition: Partition) {
+        guard error.isNoSpace else {
+            failed(partition.directory, error, partition.name)
+            return
+        }
+        guard partition.directory.noteFull() else { return }
+        context.node.log.error(
+            "diskFull",
+            ["directory": partition.directory.path, "partition": partition.name, "cause": error])
+    }
+
+    /// Fails a log directory. Its replicas go offline on all loops, and the next heartbeat reports it to the
+    /// controller.
+    func failed(_ directory: LogDirectoryHandle, _ error: LogError, _ name: TopicPartition) {
+        guard directory.fail() else { return }
+        let id = directory.id
+        context.node.log.error(
+            "logDirectoryFailed",
+            ["directory": directory.path, "partition": name, "cause": error])
+        for peer in peers { peer.post { $0.goOffline(id) } }
+        context.controlPlane?.run { $0.directoryFailed(id) }
+    }
+
+    /// Takes the replicas of a failed directory offline.
+    func goOffline(_ directory: DirectoryID) {
+        for partition in partitionsInOrder + placement.twins {
+            if partition.directory.id == directory {
+                partition.goOffline()
+            } else if partition.future?.directory.id == directory {
+                partition.endMove()
+            }
+        }
+    }
+
+    // MARK: Metadata changes
+
+    /// Reloads a topic's settings and passes them to its partitions.
+    package func topicSettingsChanged(_ topic: Identifier) {
+        topicSettings.invalidate(topic)
+        guard let id = context.image.topicID(named: topic) else { return }
+        let settings = topicSettings.settings(of: topic)
+        for partition in partitionsInOrder where partition.key.topicID == id {
+            partition.apply(settings)
+        }
+    }
+
+    /// Passes the current settings of their topics to all partitions.
+    package func reloadTopicSettings() {
+        for partition in partitionsInOrder {
+            partition.apply(topicSettings.settings(of: partition.name.topic))
+        }
+    }
+
+    /// Has the partitions act on their new settings, once the partition changes of the same update have been applied.
+    package func useNewSettings() {
+        for partition in partitionsWithNewSettings { partition.useNewSettings() }
+        partitionsWithNewSettings = []
+    }
+
+    /// Re-evaluates pending deletions and repairs after a broker's registration has changed.
+    package func brokerChanged(_ id: BrokerID) {
+        for partition in partitionsInOrder {
+            partition.finishDeletions()
+            if partition.assigned.replicas.contains(id) { partition.lookAgainAtHoles() }
+        }
+    }
+}

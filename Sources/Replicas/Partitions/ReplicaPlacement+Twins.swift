@@ -1,0 +1,71 @@
+internal import LogManager
+internal import LogStorage
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Replication
+internal import ServerCore
+internal import Telemetry
+
+/// Resolves duplicate logs ("twins"), where one replica has a log in more than one directory.
+///
+/// Duplicates arise when a replica is reassigned away while its disk is offline and is later assigned back. It starts
+/// again on another disk, and the first disk still has the old log when it returns. The logs do not show which one
+/// holds the acknowledged records. The metadata does (KIP-858), so both logs wait for it.
+extension ReplicaPlacement {
+    /// Chooses one log for each replica and keeps the others as stray logs. Returns false and shuts the node down if
+    /// only an operator can decide.
+    package func chooseAmongTwins() -> Bool {
+        guard !twins.isEmpty else { return true }
+        var undecided = Dictionary(grouping: twins, by: \.key)
+        defer { twins.removeAll { undecided[$0.key] == nil } }
+        for key in twins.map(\.key) {
+            guard let logs = undecided[key] else { continue }
+            guard let chosen = choice(among: logs, by: context.image.partition(key)) else {
+                let fault = LogLoading.fault(
+                    ofTwins: logs[0].name, at: logs.map { $0.directory.path(of: $0.name) })
+                context.controlPlane?.run { $0.fail(fault) }
+                return false
+            }
+            undecided[key] = nil
+            replicaManager.partitions[key] = chosen
+            for other in logs where other !== chosen { discard(other, isStray: true) }
+        }
+        return true
+    }
+
+    private func choice(among logs: [Partition], by state: PartitionImage?) -> Partition? {
+        // A single candidate means that the other log of this name belongs to a different topic ID.
+        guard logs.count > 1 else { return logs.first }
+        let told = state?.directory(on: context.nodeID)
+        if let named = logs.first(where: { $0.directory.id == told }) { return named }
+        // The process exited before the controller recorded the directory. If the partition does not depend on this
+        // replica, any log is safe, because it will be truncated to match the leader.
+        guard state?.counts(on: context.nodeID) != true else { return nil }
+        return logs.max { $0.log.logEndOffset < $1.log.logEndOffset }
+    }
+
+    /// Returns true if a log found at startup must stay inactive. That is the case if the metadata places the replica
+    /// in another, offline directory and the partition depends on the replica. This log may be a stale duplicate and
+    /// must not become leader.
+    func waitsForTwin(_ partition: Partition, _ state: PartitionImage) -> Bool {
+        guard partition.isUnconfirmed, state.counts(on: context.nodeID),
+            let told = state.directory(on: context.nodeID), told != partition.directory.id,
+            let offline = replicaManager.storage.directories.first(where: { $0.id == told && $0.isOffline })
+        else { return false }
+        context.node.log.write(
+            .warn, "replicaWaitsForDirectory", peer: partition.name.description,
+            [
+                "directory": offline.path, "found": partition.directory.path(of: partition.name),
+                "cause": "what was found may be an old log, and this replica might have to lead: "
+                    + "mend that disk, or take it out of log.dirs if the log was moved by hand",
+            ])
+        return true
+    }
+}
+
+extension Partition {
+    /// True if no metadata has been applied to this replica yet and an offline directory may hold a duplicate of its
+    /// log.
+    package var isUnconfirmed: Bool { assigned.partitionEpoch < .zero && replicaManager.storage.hasOffline }
+}

@@ -1,0 +1,386 @@
+package import LogManager
+internal import LogStorage
+package import Metadata
+package import Model
+internal import Ports
+internal import Replication
+internal import ServerCore
+internal import Telemetry
+
+/// Opens and removes a shard's replicas as the metadata assigns them, and chooses their log directories.
+package final class ReplicaPlacement: LogReceiver {
+    unowned let replicaManager: ReplicaManager
+    let context: ShardContext
+    /// Logs whose name was found in several directories at startup. They stay here until the metadata is known.
+    var twins: [Partition] = []
+    /// True if the next image is a full reload (at startup or from a snapshot), so unassigned replicas must be removed.
+    package var mustReconcile = true
+    /// Replicas waiting to be opened because a deleted topic of the same name still occupies their path.
+    var unopened: [PartitionKey] = []
+    /// True until the first image has been applied. Its replicas predate this process and may already have logs.
+    package var isFirstImage = true
+    /// Replicas that may be in an offline directory or whose log is unreadable. They are not created in another
+    /// directory.
+    var unplaceable: Set<PartitionKey> = []
+    /// The locations of unreadable logs. They are deleted with their topics, so that the topic names can be reused.
+    var unreadable: [PartitionKey: (name: TopicPartition, directory: LogDirectoryHandle)] = [:]
+    /// Markers of moves between log directories that the controller has not recorded yet.
+    var moveMarks: [MoveMark] = []
+
+    init(_ replicaManager: ReplicaManager) {
+        self.replicaManager = replicaManager
+        context = replicaManager.context
+    }
+
+    /// Removes replicas that the image does not assign to this broker. The files of an
+    /// unknown topic are kept as stray logs, because the broker cannot tell a deleted topic from lost metadata.
+    package func reconcile() {
+        mustReconcile = false
+        for partition in replicaManager.partitionsInOrder {
+            let state = context.image.partition(partition.key)
+            guard state?.replicas.contains(context.nodeID) != true else { continue }
+            replicaManager.partitions[partition.key] = nil
+            discard(partition, isStray: state == nil)
+        }
+        for (key, _) in unreadable.sorted(by: { $0.value.name < $1.value.name })
+        where context.image.partition(key)?.replicas.contains(context.nodeID) != true {
+            forgetUnplaceable(key, isStray: context.image.partition(key) == nil)
+        }
+        for mark in moveMarks where context.image.partition(mark.key)?.replicas.contains(context.nodeID) != true {
+            forgetMoves(of: mark.key)
+        }
+    }
+
+    package func apply(_ change: MetadataDelta.PartitionChange) {
+        guard change.after.replicas.contains(context.nodeID) else {
+            forgetUnplaceable(change.key)
+            if let partition = replicaManager.partitions.removeValue(forKey: change.key) { discard(partition) }
+            return
+        }
+        apply(change.after, to: change.key, of: change.topic)
+    }
+
+    private func apply(_ state: PartitionImage, to key: PartitionKey, of topic: Identifier) {
+        guard let partition = replicaManager.partitions[key] ?? open(state, key, of: topic) else { return }
+        replicaManager.partitions[key] = partition
+        guard !waitsForTwin(partition, state) else { return }
+        partition.apply(AssignedState(state))
+        tellDirectory(of: partition)
+    }
+
+    /// Reports the replica's log directory to the controller if the metadata has a different directory or none. The
+    /// controller needs it to move leadership away from a failed directory (KIP-858).
+    func tellDirectory(of partition: Partition) {
+        let directory = partition.directory
+        guard context.image.metadataVersion.hasDirectories, !directory.isOffline, !partition.isUnconfirmed,
+            let state = context.image.partition(partition.key)
+        else { return }
+        guard state.directory(on: context.nodeID) != directory.id else {
+            return forgetMoves(of: partition.key)
+        }
+        let (key, id) = (partition.key, directory.id)
+        context.controlPlane?.run { $0.assign(key, to: id) }
+    }
+
+    /// Deletes a replica's move markers once the controller has recorded its directory or the replica has been removed.
+    private func forgetMoves(of key: PartitionKey) {
+        guard !moveMarks.isEmpty else { return }
+        for mark in moveMarks where mark.key == key {
+            replicaManager.storage.directory(at: mark.left)?.background.perform { [node = context.node] in
+                do throws(FileError) {
+                    try mark.remove(on: node.world.fileSystem)
+                } catch {
+                    node.log.warn("moveMarkNotRemoved", ["cause": error])
+                }
+            }
+        }
+        moveMarks.removeAll { $0.key == key }
+    }
+
+    /// Whether the log was moved into a directory that is offline.
+    private func isOutOfReach(_ key: PartitionKey) -> Bool {
+        moveMarks.contains { $0.key == key && replicaManager.storage.directory($0.target) == nil }
+    }
+
+    /// Chooses the log directory for a new replica and adds the replica to that directory's count. Returns nil if the
+    /// replica belongs in a directory that is unavailable.
+    private func home(of key: PartitionKey, in topic: Identifier, _ state: PartitionImage)
+        -> LogDirectoryHandle?
+    {
+        let told = state.directory(on: context.nodeID) ?? .unassigned
+        if told != .lost, isOutOfReach(key) {
+            context.controlPlane?.run { $0.assign(key, to: .lost) }
+            return nil
+        }
+        guard told.isUnknown else {
+            guard let directory = replicaManager.storage.directory(told) else { return nil }
+            replicaManager.storage.took(directory)
+            return directory
+        }
+        guard !replicaManager.storage.hasOffline || told != .lost && !isFirstImage, !unplaceable.contains(key)
+        else {
+            // The log may be in the offline directory, so it must not be replaced with an empty one.
+            unplaceable.insert(key)
+            if told != .lost { context.controlPlane?.run { $0.assign(key, to: .lost) } }
+            return nil
+        }
+        // The last in-sync replica waits for its lost log instead of starting empty.
+        guard told != .lost || !state.isr.contains(context.nodeID) else { return nil }
+        return replicaManager.storage.place(TopicPartition(topic, key.partition))
+    }
+
+    /// Creates a replica that is new on this broker. Its directory is created by the first append.
+    private func open(_ state: PartitionImage, _ key: PartitionKey, of topic: Identifier)
+        -> Partition?
+    {
+        guard let directory = home(of: key, in: topic, state) else { return nil }
+        var isOpen = false
+        defer { if !isOpen { replicaManager.storage.released(directory) } }
+        let name = TopicPartition(topic, key.partition)
+        let settings = replicaManager.topicSettings.settings(of: topic)
+        do throws(LogError) {
+            let log = try PartitionLog.open(
+                name, topicID: key.topicID, in: directory.path(of: name),
+                configuration: settings.log, on: context.node.world.fileSystem, now: context.loop.wallTime)
+            if directory.mayInherit(name) {
+                // Block appends until the checkpoint files no longer have entries for an earlier partition of the same
+                // name.
+                log.recoveryPointUnknown()
+                context.controlPlane?.run { $0.requestCheckpoints() }
+            }
+            isOpen = true
+            return Partition(
+                key: key, name: name, log: log, directory: directory, settings: settings,
+                highWatermark: log.logStartOffset, replicaManager: replicaManager)
+        } catch .topicIDMismatch {
+            // Another loop still has a deleted topic of the same name, and will rename its directory shortly.
+            openLater(key)
+        } catch .oldFormat {
+            // The unsupported format was reported at startup. Do not replace the log with an empty one.
+            unplaceable.insert(key)
+            context.controlPlane?.run { $0.assign(key, to: .lost) }
+        } catch
+            where error.isNotFound
+            && !context.node.world.fileSystem.exists(directory.path(of: name))
+        {
+            // The directory of a deleted topic of the same name was renamed while this loop was opening it.
+            openLater(key)
+        } catch  where error.isNoSpace {
+            directory.noteFull()
+            openLater(key)
+        } catch {
+            context.node.log.error("replicaNotOpened", ["partition": name, "cause": error])
+            replicaManager.failed(directory, error, name)
+        }
+        return nil
+    }
+
+    private static let openingPause = Duration.milliseconds(20)
+
+    private func openLater(_ key: PartitionKey) {
+        if unopened.isEmpty {
+            context.loop.arm(at: context.loop.now + Self.openingPause) { self.openWaiting() }
+        }
+        unopened.append(key)
+    }
+
+    private func openWaiting() {
+        let keys = unopened
+        unopened = []
+        guard !context.isClosed else { return }
+        for key in keys {
+            guard replicaManager.partitions[key] == nil, let topic = context.image.topic(key.topicID),
+                let state = topic.partition(key.partition), state.replicas.contains(context.nodeID)
+            else { continue }
+            apply(state, to: key, of: topic.name)
+        }
+    }
+
+    /// Adds a log that was found on disk at startup.
+    package func adopt(_ found: FoundLog) {
+        guard !context.isClosed else { return }
+        let name = found.log.partition
+        guard !found.isFuture else {
+            if let partition = replicaManager.partitions[found.key] {
+                partition.move(to: found.directory, resuming: found.log)
+            } else {
+                context.node.log.warn("directoryIgnored", ["path": found.directory.path(of: name)])
+            }
+            return
+        }
+        // The log was opened before the topic's configuration was known.
+        found.log.configuration = replicaManager.topicSettings.settings(of: name.topic).log
+        replicaManager.storage.took(found.directory)
+        let partition = Partition(
+            key: found.key, name: name, log: found.log, directory: found.directory,
+            settings: replicaManager.topicSettings.settings(of: name.topic), highWatermark: found.highWatermark, replicaManager: replicaManager)
+        if found.isTwin { twins.append(partition) } else { replicaManager.partitions[found.key] = partition }
+    }
+
+    package func remove(_ topic: TopicImage) {
+        topic.forEachPartition { number, _ in
+            let key = PartitionKey(topic.id, number)
+            forgetUnplaceable(key)
+            if let partition = replicaManager.partitions.removeValue(forKey: key) { discard(partition) }
+        }
+    }
+
+    /// Removes a replica from this broker. Its directory is renamed immediately, so that a topic of the same name can
+    /// be created, and is deleted after `file.delete.delay.ms`.
+    ///
+    /// - Parameter isStray: True if no deletion is known to have been requested. The files are then kept as a stray
+    ///   log.
+    func discard(_ partition: Partition, isStray: Bool = false) {
+        partition.retire()
+        // Keep the move markers if a duplicate log of this replica stays in use.
+        if replicaManager.partitions[partition.key] == nil { forgetMoves(of: partition.key) }
+        replicaManager.storage.released(partition.directory)
+        if partition.log.isOnDisk {
+            partition.directory.checkpointsOutlive(partition.name)
+            context.controlPlane?.run { $0.requestCheckpoints() }
+        }
+        guard isStray else {
+            remove(partition.log, of: partition, in: partition.directory)
+            context.node.log.info("replicaRemoved", ["partition": partition.name])
+            return
+        }
+        keepStray(partition.name, in: partition.directory) { id throws(LogError) in
+            try partition.log.renameAsStray(id)
+        }
+    }
+
+    private func keepStray(
+        _ name: TopicPartition, in directory: LogDirectoryHandle,
+        renaming: (UUID) throws(LogError) -> String?
+    ) {
+        guard let path = rename(name, in: directory, renaming) else { return }
+        context.node.log.warn(
+            "strayLogKept",
+            [
+                "partition": name, "path": path,
+                "cause":
+                    "the cluster's metadata does not name it here: remove it if that is as it should be",
+            ])
+    }
+
+    /// Removes a replica that has no usable log directory. An unreadable log of that replica is handled as in
+    /// `discard`.
+    private func forgetUnplaceable(_ key: PartitionKey, isStray: Bool = false) {
+        unplaceable.remove(key)
+        guard let (name, directory) = unreadable.removeValue(forKey: key), !directory.isOffline
+        else { return }
+        directory.checkpointsOutlive(name)
+        context.controlPlane?.run { $0.requestCheckpoints() }
+        let (path, fileSystem) = (directory.path(of: name), context.node.world.fileSystem)
+        if isStray {
+            keepStray(name, in: directory) { id throws(LogError) in
+                try PartitionLog.rename(path, to: LogDirectoryName.stray(name, id), on: fileSystem)
+            }
+            return
+        }
+        remove(name, in: directory, after: replicaManager.topicSettings.settings(of: name.topic).deleteDelay) {
+            id throws(LogError) in
+            try PartitionLog.rename(path, to: LogDirectoryName.deleted(name, id), on: fileSystem)
+        }
+        context.node.log.info("replicaRemoved", ["partition": name])
+    }
+
+    /// Closes and renames a log, then deletes its files after `delay`, which defaults to `file.delete.delay.ms`.
+    func remove(
+        _ log: PartitionLog, of partition: Partition, in directory: LogDirectoryHandle,
+        after delay: Duration? = nil
+    ) {
+        remove(partition.name, in: directory, after: delay ?? partition.settings.deleteDelay) {
+            id throws(LogError) in try log.renameForDeletion(id)
+        }
+    }
+
+    /// Schedules the deletion of a replaced log that has already been renamed to `path`.
+    func remove(_ path: String, of partition: Partition, in directory: LogDirectoryHandle) {
+        remove(partition.name, in: directory, after: partition.settings.deleteDelay) { _ in path }
+    }
+
+    private func remove(
+        _ name: TopicPartition, in directory: LogDirectoryHandle, after delay: Duration,
+        renaming: (UUID) throws(LogError) -> String?
+    ) {
+        guard let path = rename(name, in: directory, renaming) else { return }
+        let round = directory.round
+        context.loop.arm(at: context.loop.now + delay) { self.removeDeleted([path], in: directory, since: round) }
+    }
+
+    /// Renames a log and schedules a sync of its parent directory. Returns the new path, or nil if the log has no files
+    /// or the rename failed.
+    private func rename(
+        _ name: TopicPartition, in directory: LogDirectoryHandle,
+        _ renaming: (UUID) throws(LogError) -> String?
+    ) -> String? {
+        do throws(LogError) {
+            let path = try renaming(UUID.random { context.node.world.entropy.next() })
+            guard path != nil else { return nil }
+            directory.syncNamesSoon(on: context.node.world.fileSystem) { [log = context.node.log] error in
+                log.error("directoryNotSynced", ["path": directory.path, "cause": error])
+            }
+            return path
+        } catch {
+            context.node.log.error("replicaNotRemoved", ["partition": name, "cause": error])
+            return nil
+        }
+    }
+
+    private static let removalPause = Duration.seconds(1)
+
+    /// Deletes the files of removed logs once the checkpoint files no longer list them. At startup, `LogLoading` treats
+    /// a checkpoint entry without files as a lost log. On a full disk the files are deleted first, because the
+    /// checkpoints need the space.
+    ///
+    /// - Parameter round: The checkpoint round in which the logs were removed.
+    package func removeDeleted(_ paths: [String], in directory: LogDirectoryHandle, since round: Int) {
+        // Files left in a failed directory are deleted after the next startup.
+        guard !paths.isEmpty, !directory.isOffline else { return }
+        guard directory.areRowsGone(since: round) || directory.isFull else {
+            context.controlPlane?.run { $0.requestCheckpoints() }
+            context.loop.arm(at: context.loop.now + Self.removalPause) {
+                self.removeDeleted(paths, in: directory, since: round)
+            }
+            return
+        }
+        let (fileSystem, log) = (context.node.world.fileSystem, context.node.log)
+        for path in paths {
+            directory.background.perform {
+                do throws(FileError) {
+                    try fileSystem.removeTree(path)
+                } catch {
+                    log.warn("replicaNotDeleted", ["path": path, "cause": error])
+                }
+            }
+        }
+    }
+
+    /// Records the marker of a move that was found on disk at startup.
+    package func adopt(_ mark: MoveMark) { moveMarks.append(mark) }
+
+    /// Records a log that could not be opened at startup, so that no empty log replaces it.
+    package func markUnreadable(_ key: PartitionKey, name: TopicPartition, in directory: LogDirectoryHandle)
+    {
+        unplaceable.insert(key)
+        unreadable[key] = (name, directory)
+    }
+}
+
+extension DirectoryID {
+    /// True for the reserved IDs that do not identify a directory.
+    fileprivate var isUnknown: Bool {
+        self == .unassigned || self == .migrating || self == .lost
+    }
+}
+
+extension AssignedState {
+    /// Creates the state from a partition's metadata image.
+    init(_ partition: PartitionImage) {
+        self.init(
+            leader: partition.leader ?? .none, leaderEpoch: partition.leaderEpoch,
+            partitionEpoch: partition.partitionEpoch, replicas: partition.replicas,
+            inSyncReplicas: partition.isr, isRecovering: partition.recoveryState == .recovering)
+    }
+}

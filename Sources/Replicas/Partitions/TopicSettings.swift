@@ -1,0 +1,100 @@
+internal import Compression
+internal import Configuration
+package import LogStorage
+internal import Model
+package import Records
+
+/// The parts of a topic's configuration that a partition uses. Rebuilt whenever the configuration changes.
+package struct TopicSettings: Sendable {
+    let log: LogConfiguration
+    /// `flush.before.ack`: true if records are synced before they are acknowledged. Kafka has no such setting.
+    package let flushBeforeAck: Bool
+    let minInSync: Int
+    /// `flush.messages`: the number of unsynced records that triggers a sync.
+    let flushMessages: Int64
+    /// `flush.ms`: the longest time that records stay unsynced, or nil for no limit.
+    let flushInterval: Duration?
+    /// `file.delete.delay.ms`.
+    let deleteDelay: Duration
+    /// The compaction settings, or nil if the topic is not compacted.
+    package let cleaning: CleaningRules?
+    /// False if `cleanup.policy` is `compact` alone, in which case DeleteRecords is rejected.
+    let mayDeleteRecords: Bool
+    /// Replication throttles (KIP-73).
+    let throttledLeaders: ThrottledReplicas
+    let throttledFollowers: ThrottledReplicas
+    private let validation: BatchRules
+
+    init(_ topic: TopicConfiguration, producerExpiration: Duration) {
+        var log = LogConfiguration()
+        log.segmentBytes = topic.segmentBytes
+        log.segmentAge = topic.segmentAge
+        log.segmentJitter = topic.segmentJitter
+        log.indexIntervalBytes = topic.indexIntervalBytes
+        log.segmentIndexBytes = topic.indexBytes
+        log.preallocates = topic.preallocates
+        log.producerExpiration = producerExpiration
+        // Retention by age and size applies only if `cleanup.policy` includes `delete`.
+        log.retentionAge = topic.isDeleted ? topic.retention : nil
+        log.retentionBytes = topic.isDeleted ? topic.retentionBytes.map(Int64.init) : nil
+        log.compactionLagMax = topic.isCompacted ? topic.compactionLagMax : nil
+        self.log = log
+        flushBeforeAck = topic.flushBeforeAck
+        flushMessages = topic.flushMessages
+        flushInterval = topic.flushInterval
+        minInSync = topic.minInSyncReplicas
+        deleteDelay = topic.fileDeleteDelay
+        cleaning = topic.isCompacted ? CleaningRules(of: topic) : nil
+        mayDeleteRecords = topic.isDeleted || !topic.isCompacted
+        throttledLeaders = topic.throttledLeaders
+        throttledFollowers = topic.throttledFollowers
+        validation = BatchRules(of: topic)
+    }
+
+    var hasAppendTimes: Bool { validation.timestampType == .logAppendTime }
+
+    /// Returns the batch validation rules for a Produce request of `version`.
+    package func validation(produceVersion version: Int16) -> BatchRules {
+        var rules = validation
+        rules.isZstdAllowed = version >= 7
+        return rules
+    }
+}
+
+extension TopicConfiguration {
+    /// `max.compaction.lag.ms`, or nil for no limit.
+    fileprivate var compactionLagMax: Duration? {
+        maxCompactionLag.inMilliseconds == .max ? nil : maxCompactionLag
+    }
+}
+
+extension CleaningRules {
+    fileprivate init(of topic: TopicConfiguration) {
+        self.init()
+        ratioMin = topic.minCleanableRatio
+        lagMin = topic.minCompactionLag
+        lagMax = topic.compactionLagMax
+        deleteRetention = topic.deleteRetention
+    }
+}
+
+extension BatchRules {
+    /// Creates the batch validation rules from a topic's configuration.
+    fileprivate init(of topic: TopicConfiguration) {
+        self.init()
+        sizeMax = topic.maxMessageBytes
+        segmentBytes = topic.segmentBatchMax
+        isCompacted = topic.isCompacted
+        timestampType = topic.timestampType == .logAppendTime ? .logAppendTime : .createTime
+        timestampBeforeMax = topic.timestampBeforeMax
+        timestampAfterMax = topic.timestampAfterMax
+        switch topic.compression {
+        case .producer: packing = .asProduced
+        case .uncompressed: packing = .repacked(.none, level: nil)
+        case .gzip: packing = .repacked(.gzip, level: topic.gzipLevel)
+        case .snappy: packing = .repacked(.snappy, level: nil)
+        case .lz4: packing = .repacked(.lz4, level: topic.lz4Level)
+        case .zstd: packing = .repacked(.zstd, level: topic.zstdLevel)
+        }
+    }
+}

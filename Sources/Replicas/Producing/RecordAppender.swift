@@ -1,0 +1,149 @@
+internal import Metadata
+package import Model
+package import Ports
+package import ServerCore
+
+/// Appends the records of Produce requests and transaction markers to the partitions of one shard.
+package final class RecordAppender {
+    let replicaManager: ReplicaManager
+    package let context: ShardContext
+    var largeBatches = LargeBatches()
+    /// The producers whose last batch failed with a retriable error.
+    var passingRefusals = PassingRefusals()
+    /// The appenders of all shards by index, this one included. Set before the loops serve.
+    package var peers: [LoopBound<RecordAppender>] = []
+
+    package init(_ replicaManager: ReplicaManager) {
+        self.replicaManager = replicaManager
+        context = replicaManager.context
+    }
+
+    /// Appends the parts of a Produce request that belong to this shard.
+    func produce(_ batch: ProduceBatch) {
+        var outcomes: [(Int, ProduceOutcome)] = []
+        var waiters: [ProduceWaiter] = []
+        var waiting: [Partition] = []
+        for part in batch.parts {
+            guard let partition = replicaManager.partitions[part.key] else {
+                outcomes.append((part.index, answer(missing(part.key), to: part)))
+                continue
+            }
+            if defers(part, of: batch) { continue }
+            if let error = replicaManager.isolationError(for: part.key, acks: batch.acknowledgement) {
+                context.metrics.produceFailed(topic: partition.name.topic)
+                outcomes.append((part.index, answer(error, to: part)))
+                continue
+            }
+            if part.wish != nil, !part.isEnlisted, holds(part, of: batch, for: partition) {
+                continue
+            }
+            switch partition.append(
+                part, acknowledgement: batch.acknowledgement, version: batch.version)
+            {
+            case .refused(let outcome):
+                context.metrics.produceFailed(topic: partition.name.topic)
+                let error = replicaManager.maskingSequenceError(outcome, of: partition)
+                outcomes.append((part.index, answer(error, to: part)))
+            case .isLarge: checkElsewhere(part, of: batch, for: partition)
+            case .appended(let outcome, let required):
+                noteTaken(part)
+                if batch.acknowledgement != .all {
+                    partition.uncommittedAckEnd = max(partition.uncommittedAckEnd, required)
+                }
+                guard partition.highWatermark < required, !suffices(batch.acknowledgement) else {
+                    outcomes.append((part.index, outcome))
+                    continue
+                }
+                let waiter = ProduceWaiter(
+                    requiredOffset: required, index: part.index, operation: batch.operation,
+                    outcome: outcome)
+                partition.wait(waiter)
+                waiters.append(waiter)
+                waiting.append(partition)
+            }
+        }
+        if !waiters.isEmpty {
+            if batch.acknowledgement == .leader {
+                waitForLease(waiters, of: waiting)
+            } else {
+                expire(waiters, of: waiting, at: batch.deadline)
+            }
+        }
+        if !outcomes.isEmpty {
+            let done = outcomes
+            batch.operation.runGathered { $0.finished(done) }
+        }
+    }
+
+    /// Returns true if the leader's local append is enough to acknowledge the records. `acks=1` also requires the
+    /// lease. A leader without one may have been replaced, and only committed records are sure to survive that.
+    private func suffices(_ acknowledgement: Acknowledgement) -> Bool {
+        switch acknowledgement {
+        case .none: true
+        // Read the clock again, because the write may have taken a long time.
+        case .leader: context.node.lease.isHeld(at: context.loop.clock)
+        case .all: false
+        }
+    }
+
+    /// Delays `acks=1` responses until the lease is renewed or the records are committed.
+    private func waitForLease(_ waiters: [ProduceWaiter], of partitions: [Partition]) {
+        context.whenLeased(unless: { waiters.allSatisfy(\.isDone) }) { isLeased in
+            for waiter in waiters { waiter.finish(failure: isLeased ? nil : .notLeaderOrFollower) }
+            for partition in partitions { partition.dropExpiredWaiters() }
+        }
+    }
+
+    private func expire(
+        _ waiters: [ProduceWaiter], of partitions: [Partition], at deadline: Instant
+    ) {
+        let timer = context.loop.arm(at: deadline) { [metrics = context.metrics] in
+            for waiter in waiters where !waiter.isDone {
+                metrics.produceExpired()
+                waiter.finish(failure: .requestTimedOut)
+            }
+            for partition in partitions { partition.dropExpiredWaiters() }
+        }
+        // The last waiter to finish cancels the timer.
+        var open = waiters.count
+        for waiter in waiters {
+            waiter.finished = { [loop = context.loop] in
+                open -= 1
+                if open == 0 { loop.disarm(timer) }
+            }
+        }
+    }
+
+    private func missing(_ key: PartitionKey) -> ProduceOutcome {
+        let answer = replicaManager.absence(of: key)
+        if let topic = context.image.topic(key.topicID) { context.metrics.produceFailed(topic: topic.name) }
+        var outcome = ProduceOutcome.failure(answer.error)
+        outcome.currentLeader = answer.currentLeader
+        return outcome
+    }
+}
+
+extension RecordAppender {
+    /// The record weight that one thread validates and writes in about half a millisecond. Up to this weight, other
+    /// threads are not woken if this loop is otherwise idle, because waking them would cost up to 10% more.
+    private static let soonWritten = 1 << 20
+
+    /// Hands the parts of a request to the loops that own their partitions.
+    package func produce(
+        _ parts: [ProducePart], _ acknowledgement: Acknowledgement, version: Int16,
+        deadline: Instant, for operation: ProduceOperation
+    ) {
+        let bound = LoopBound(operation, on: context.loop)
+        let isSoonWritten = parts.reduce(0) { $0 + $1.weight } <= Self.soonWritten
+        for (owner, parts) in context.node.byShard(parts, \.key) {
+            let batch = ProduceBatch(
+                parts: parts, acknowledgement: acknowledgement, version: version,
+                deadline: deadline, operation: bound)
+            if isSoonWritten {
+                peers[owner].runGathered { $0.produce(batch) }
+            } else {
+                peers[owner].run { $0.produce(batch) }
+            }
+        }
+    }
+}

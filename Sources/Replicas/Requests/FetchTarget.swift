@@ -1,0 +1,192 @@
+internal import Bytes
+package import Model
+internal import Ports
+internal import Records
+
+/// How a fetch request names a topic: by name below v13, by id from then on (KIP-516).
+package enum TopicReference: Hashable, Sendable {
+    case name(Identifier)
+    case id(TopicID)
+
+    /// The error to return if the topic does not exist.
+    package var errorIfUnknown: ErrorCode {
+        switch self {
+        case .name: .unknownTopicOrPartition
+        case .id: .unknownTopicId
+        }
+    }
+}
+
+/// A partition as identified in a fetch request.
+package struct FetchKey: Hashable, Sendable {
+    package let topic: TopicReference
+    package let partition: Int32
+}
+
+/// The fetch parameters for one partition, from a consumer or a follower.
+package struct FetchTarget: Sendable {
+    package let key: FetchKey
+    var fetchOffset: Offset
+    var maxBytes: Int
+    /// `.none` skips the leader epoch check.
+    var currentLeaderEpoch: LeaderEpoch
+    /// `.none` if the client does not send it.
+    var lastFetchedEpoch: LeaderEpoch
+    /// The follower's log start offset. `.none` for consumers.
+    var logStartOffset = Offset.none
+    /// The follower's high watermark, if it wants an immediate response when that can advance (KIP-1166). Otherwise
+    /// `.max`.
+    var knownHighWatermark = Offset(.max)
+    /// True if the request comes from a follower whose disk is full.
+    package var isForFull = false
+    /// True once the session has returned a diverging epoch for this fetch offset. The offset then never counts as an
+    /// acknowledgement, even if retention deletes the point at which the logs diverge.
+    var hasDiverged = false
+
+    /// Returns true if `highWatermark` would advance the follower's high watermark, which is capped at its log end
+    /// offset.
+    func lacks(_ highWatermark: Offset) -> Bool {
+        min(highWatermark, fetchOffset) > knownHighWatermark
+    }
+}
+
+/// A consumer's location, used to choose a preferred read replica (KIP-392).
+package struct ClientPlace: Equatable, Sendable {
+    /// The client's rack, or empty if it sent none.
+    package let rack: Identifier
+    /// The name of the listener that the client connected to.
+    package let listener: String
+    /// True if the client sent replica ID -2, which debugging tools use to read from any replica.
+    package var isTool = false
+
+    package init(rack: Identifier, listener: String, isTool: Bool = false) {
+        self.rack = rack
+        self.listener = listener
+        self.isTool = isTool
+    }
+}
+
+/// The kind of client that sent a fetch, which determines how far it may read.
+package enum FetchReader: Equatable, Sendable {
+    /// Reads up to the high watermark, or up to the last stable offset with `read_committed`. A consumer without a
+    /// `ClientPlace` is served only by leaders.
+    case consumer(readCommitted: Bool, at: ClientPlace?)
+    /// Reads up to the log end offset. Its fetch offset acknowledges all earlier offsets.
+    case follower(BrokerID, BrokerEpoch)
+
+    package var isFollower: Bool {
+        if case .follower = self { true } else { false }
+    }
+}
+
+/// The result of a fetch for one partition.
+package struct FetchAnswer: Sendable {
+    struct Aborted: Sendable, Equatable {
+        let producerID: ProducerID
+        let firstOffset: Offset
+    }
+
+    package struct Leader: Sendable, Equatable {
+        package let id: BrokerID
+        package let epoch: LeaderEpoch
+    }
+
+    package var error: ErrorCode = .none
+    var highWatermark: Offset = .none
+    var lastStableOffset: Offset = .none
+    var logStartOffset: Offset = .none
+    var divergingEpoch: OffsetAndEpoch?
+    /// The leader hint that accompanies NOT_LEADER_OR_FOLLOWER and FENCED_LEADER_EPOCH (KIP-951).
+    package var currentLeader: Leader?
+    /// The replica that the consumer should fetch from next. If set, the result has no records.
+    var preferredReplica: BrokerID?
+    /// True if the result carries a newer high watermark that the follower asked to receive immediately.
+    var tellsHighWatermark = false
+    /// Nil if the response has no such list, as with `read_uncommitted`.
+    var abortedTransactions: [Aborted]?
+    /// Whole batches, in order.
+    var records: [OutgoingPiece] = []
+    /// True if the records were trimmed to fit the response's size limit.
+    private(set) var isCut = false
+    /// True if the response's size limit, rather than the partition's, excluded batches. Waiting for more is then
+    /// pointless.
+    var isFull = false
+    /// True if a size limit left out records that the reader may see.
+    var hasMore = false
+    /// True if acknowledged records become visible with the leader's next syncs (see `ReadBarrier`).
+    var lacksAcknowledged = false
+    /// The offset up to which the reader could read at that time. A parked fetch is woken when it changes.
+    var readableEnd: Offset = .none
+    /// Set if another read would return nothing and have no effect until the partition changes.
+    var settled: Settled?
+
+    package init() {}
+
+    package var recordBytes: Int { records.reduce(0) { $0 + $1.count } }
+
+    /// True if the response must be sent immediately, regardless of `minBytes`.
+    var isUrgent: Bool {
+        error != .none || divergingEpoch != nil || preferredReplica != nil || tellsHighWatermark
+    }
+
+    /// True if the error counts as a failed fetch in the metrics. Client errors and those expected in normal operation
+    /// do not.
+    var isFailure: Bool { error != .none && !Self.refusals.contains(error) }
+
+    private static let refusals: Set<ErrorCode> = [
+        .offsetOutOfRange, .unknownTopicOrPartition, .unknownTopicId, .inconsistentTopicId,
+        .notLeaderOrFollower, .replicaNotAvailable, .unknownLeaderEpoch, .fencedLeaderEpoch,
+        .kafkaStorageError,
+    ]
+
+    package static func failure(_ error: ErrorCode, leader: Leader? = nil) -> FetchAnswer {
+        var answer = FetchAnswer()
+        answer.error = error
+        answer.currentLeader = leader
+        return answer
+    }
+
+    /// Trims the records to `limit` bytes. A partial last batch is valid, and clients ignore it. If the first batch
+    /// does not fit, all records are dropped, because a client would treat a partial first batch as too large and fail.
+    mutating func limitRecords(to limit: Int) {
+        isCut = true
+        guard let first = records.first, let size = Self.firstBatchBytes(of: first), size <= limit
+        else {
+            records = []
+            return
+        }
+        var room = limit
+        var kept: [OutgoingPiece] = []
+        for piece in records where room > 0 {
+            if piece.count <= room {
+                kept.append(piece)
+                room -= piece.count
+                continue
+            }
+            switch piece {
+            case .bytes(let bytes): kept.append(.bytes(bytes[0..<room]))
+            case .file(let file, let offset, _, let check):
+                kept.append(.file(file, offset: offset, count: room, check: check))
+            }
+            room = 0
+        }
+        records = kept
+    }
+
+    /// Returns the size of the first batch in `piece`, or nil if it cannot be read. The next read reports that error.
+    private static func firstBatchBytes(of piece: OutgoingPiece) -> Int? {
+        let head: SharedBytes
+        switch piece {
+        case .bytes(let bytes): head = bytes
+        case .file(let file, let offset, _, _):
+            do throws(FileError) {
+                head = try file.read(at: offset, count: RecordBatchHeader.lengthPrefix)
+            } catch {
+                return nil
+            }
+        }
+        guard head.count >= RecordBatchHeader.lengthPrefix else { return nil }
+        return RecordBatchHeader.lengthPrefix
+            + Int(head.integer(at: RecordBatchHeader.At.batchLength, as: Int32.self))
+    }
+}

@@ -1,0 +1,70 @@
+internal import Bytes
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Records
+internal import Replication
+
+/// A check that the leader has the same batches as a follower segment whose checksums are valid. It detects what
+/// checksums cannot: a corrupted offset, a misdirected write or a replication bug.
+///
+/// The follower uses ordinary Fetch requests of 1 MiB at the scrubber's rate, and keeps only digests of the batch
+/// headers. Compacted topics are not compared, because each replica compacts independently. Confined to the partition's
+/// event loop.
+final class SegmentComparison {
+    enum Outcome: Equatable {
+        case same
+        case differs(from: Offset, below: Offset)
+        /// The leader has deleted the records, has a corrupt copy, or did not respond.
+        case unknown
+    }
+
+    private let partition: Partition
+    private let leader: BrokerID
+    private let reader: ReplicaReader
+    private var walk: DigestWalk
+    private let completion: (Outcome) -> Void
+    /// Calls its closure after the throttling delay for the given number of bytes.
+    private let pause: (Int, @escaping () -> Void) -> Void
+
+    init(
+        _ partition: Partition, _ scan: SegmentScan, leader: BrokerID, replicaManager: ReplicaManager,
+        over lines: ReplicaLines, completion: @escaping (Outcome) -> Void,
+        pause: @escaping (Int, @escaping () -> Void) -> Void
+    ) {
+        self.partition = partition
+        self.leader = leader
+        self.completion = completion
+        self.pause = pause
+        reader = ReplicaReader(partition, replicaManager: replicaManager, over: lines)
+        walk = DigestWalk(from: scan.baseOffset, marks: scan.marks)
+    }
+
+    /// Fetches and compares the next chunk.
+    func step() {
+        guard partition.role == .follower(of: leader) else { return completion(.unknown) }
+        reader.read(from: walk.next, at: leader) { [weak self] answer in
+            guard let self else { return }
+            guard case .success(let bytes) = answer else { return self.completion(.unknown) }
+            self.compare(bytes)
+        }
+    }
+
+    private func compare(_ bytes: SharedBytes) {
+        var batches = RecordBatchSequence(bytes)
+        let before = walk.next
+        do throws(RecordBatchError) {
+            while let batch = try batches.next() {
+                try batch.checkCRC()
+                if let range = walk.take(batch.header) {
+                    return completion(.differs(from: range.lowerBound, below: range.upperBound))
+                }
+                if walk.isDone { return completion(.same) }
+            }
+        } catch {
+            return completion(.unknown)
+        }
+        guard walk.next > before else { return completion(.unknown) }
+        pause(bytes.count) { self.step() }
+    }
+}

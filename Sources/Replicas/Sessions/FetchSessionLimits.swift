@@ -1,0 +1,43 @@
+internal import Metadata
+internal import Model
+internal import Ports
+internal import ServerCore
+
+/// Limits on the partitions that fetch sessions cache.
+///
+/// A session outlives its requests and grows with each of them. A client whose session exceeds a limit loses the
+/// session and continues with full fetch requests, as it does when the cache has no free slot (KIP-227).
+enum FetchSessionLimits {
+    /// The number of partitions in a consumer's session that the broker does not know. They may be new or deleted.
+    static let unknownPartitionsMax = 1_000
+    /// The number of partitions in all sessions of a node at which consumers get no session. Twice that for followers.
+    static let partitionsMax = 500_000
+    /// The length of the longest valid topic name.
+    static let nameBytesMax = 249
+}
+
+extension FetchSessionManager {
+    /// Whether a session may cache `added` in addition to `cached`. Counts the limit's metric if it may not.
+    func sessionMayCache(
+        _ added: [FetchTarget], besides cached: ArraySlice<FetchTarget>, isFollower: Bool
+    ) -> Bool {
+        func isUnknown(_ target: FetchTarget) -> Bool {
+            context.topic(target.key.topic)?.partition(target.key.partition) == nil
+        }
+        func hasLongName(_ target: FetchTarget) -> Bool {
+            guard case .name(let name) = target.key.topic else { return false }
+            return name.utf8.count > FetchSessionLimits.nameBytesMax
+        }
+        // A follower can learn of many new partitions before its leader does.
+        let unknown = isFollower ? [] : added.filter(isUnknown)
+        let nodeMax = FetchSessionLimits.partitionsMax * (isFollower ? 2 : 1)
+        let isAllowed =
+            sessions.partitionCount + added.count <= nodeMax / context.node.world.dataLoops.count
+            && !added.contains(where: hasLongName)
+            && (unknown.isEmpty
+                || unknown.count + cached.count(where: isUnknown)
+                    <= FetchSessionLimits.unknownPartitionsMax)
+        if !isAllowed { context.metrics.network.limitReached(.fetchSession) }
+        return isAllowed
+    }
+}

@@ -1,0 +1,69 @@
+internal import Bytes
+package import RequestPipeline
+package import ServerCore
+internal import ShareDelivery
+internal import Wire
+
+/// Validates and authorizes the requests of one connection, and passes each to its handler in an `APITable`.
+package final class APIDispatcher: RequestDispatcher {
+    private let listener: ListenerContext
+    private let shard: Shard
+    private let table: APITable
+    private let metrics: NetworkMetrics
+
+    package init(listener: ListenerContext, shard: Shard, table: APITable) {
+        self.listener = listener
+        self.shard = shard
+        self.table = table
+        metrics = shard.context.metrics.network
+    }
+
+    /// Runs the handler of an exchange's API.
+    package func dispatch(_ exchange: Exchange, connection: ClientConnection?) throws(RequestError) {
+        let header = exchange.header
+        guard let entry = table.entry(header.apiKey, on: listener.kind) else {
+            // ApiVersions gets a response in every version, so only other APIs can fail here.
+            throw .notServed(header.apiKey, version: header.requestApiVersion)
+        }
+        guard entry.versions.contains(header.requestApiVersion) || header.apiKey == .apiVersions
+        else {
+            throw .notServed(header.apiKey, version: header.requestApiVersion)
+        }
+        // The Fetch handler counts its own requests, once it knows whether the sender is a follower.
+        if header.apiKey != .fetch {
+            // ApiVersions can arrive in any version. The metrics count all unsupported versions as -1.
+            let isSpoken = entry.versions.contains(header.requestApiVersion)
+            metrics.requestBegun(header.apiKey, version: isSpoken ? header.requestApiVersion : -1)
+            connection?.makeWay()
+        }
+        do throws(DecodeError) {
+            let scope = RequestScope(exchange: exchange, shard: shard, connection: connection)
+            if let allowed = try scope.passed { try entry.handle(allowed) }
+            if let connection, connection.isNodes == nil, !header.apiKey.isOfGreeting {
+                connection.isNodes = false
+            }
+        } catch {
+            throw .malformedBody(header.apiKey, error)
+        }
+    }
+
+    package func shareConnectionClosed(_ connection: UInt64) {
+        shard.shares.shareConnectionClosed(connection)
+    }
+}
+
+extension RequestServer {
+    /// Creates a server that passes requests to the handlers in `table`, which run on `shard`.
+    package convenience init(listener: ListenerContext, shard: Shard, table: APITable) {
+        self.init(
+            listener: listener, connectionManager: shard.connectionManager,
+            dispatcher: APIDispatcher(listener: listener, shard: shard, table: table))
+    }
+}
+
+extension ApiKey {
+    /// True for the handshake APIs, with which both nodes and clients begin a connection.
+    fileprivate var isOfGreeting: Bool {
+        self == .apiVersions || self == .saslHandshake || self == .saslAuthenticate
+    }
+}

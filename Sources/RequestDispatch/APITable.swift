@@ -1,0 +1,52 @@
+package import Bytes
+package import ServerCore
+package import Wire
+
+/// A supported API. Request dispatch, the ApiVersions response and the metric names all derive from these entries.
+package struct APIEntry: Sendable {
+    /// The error that a handler throws if the request body is malformed.
+    package typealias Failure = DecodeError
+
+    package let key: ApiKey
+    package let versions: ClosedRange<Int16>
+    /// The lowest version that ApiVersions advertises. It can differ from the lowest version that the node accepts.
+    package let shownFrom: Int16
+    package let listeners: [ListenerKind]
+    let handle: @Sendable (RequestScope) throws(Failure) -> Void
+
+    package init(
+        _ key: ApiKey, _ versions: ClosedRange<Int16>, shownFrom: Int16? = nil,
+        on listeners: [ListenerKind],
+        _ handle: @escaping @Sendable (RequestScope) throws(Failure) -> Void
+    ) {
+        self.key = key
+        self.versions = versions
+        self.shownFrom = shownFrom ?? versions.lowerBound
+        self.listeners = listeners
+        self.handle = handle
+    }
+}
+
+/// The APIs that this build supports. ApiVersions advertises only the APIs in this table.
+package struct APITable: Sendable {
+    package let entries: [APIEntry]
+    private let byKey: [Int]
+
+    package init(_ entries: [APIEntry]) {
+        self.entries = entries.sorted { $0.key.rawValue < $1.key.rawValue }
+        var index = [Int](repeating: -1, count: 128)
+        for (position, entry) in self.entries.enumerated() {
+            precondition(index[Int(entry.key.rawValue)] < 0, "an API stands in the table once")
+            index[Int(entry.key.rawValue)] = position
+        }
+        byKey = index
+    }
+
+    func entry(_ key: ApiKey, on listener: ListenerKind) -> APIEntry? {
+        guard byKey.indices.contains(Int(key.rawValue)), byKey[Int(key.rawValue)] >= 0 else {
+            return nil
+        }
+        let entry = entries[byKey[Int(key.rawValue)]]
+        return entry.listeners.contains(listener) ? entry : nil
+    }
+}

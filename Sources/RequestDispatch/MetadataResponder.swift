@@ -1,0 +1,93 @@
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Replicas
+internal import Replication
+internal import RequestPipeline
+internal import ServerCore
+package import WireMessages
+
+/// Sends one shard's Metadata responses, and keeps clients away from failed leaders while doing so.
+///
+/// - A response that would name a leader in `DisconnectedLeaders` is held until the controller has replaced that
+///   leader. A client that receives the dead leader waits for its own timer before it retries (decision 0065).
+/// - An isolated leader closes a connection that requests metadata repeatedly. Clients keep using a broker for as long
+///   as it responds, and this broker cannot name its successor (decision 0066).
+package final class MetadataResponder {
+    /// The most responses that one shard holds. Further requests get their response at once.
+    static let heldMax = 10_000
+    /// How often held responses are checked.
+    private static let checkInterval = Duration.milliseconds(10)
+
+    private struct Held {
+        let exchange: Exchange
+        let leaders: Set<BrokerID>
+        let build: () -> MetadataResponse
+    }
+
+    private unowned let shard: Shard
+    private var held: [Held] = []
+
+    init(_ shard: Shard) { self.shard = shard }
+
+    /// Responds to a Metadata request, now or after an election.
+    ///
+    /// - Parameters:
+    ///   - namesTopics: false if the client requested all topics, which does not show which of them it uses.
+    ///   - build: creates the response from the shard's current metadata image.
+    package func respond(
+        to scope: RequestScope, namesTopics: Bool, build: @escaping () -> MetadataResponse
+    ) {
+        let response = build()
+        if let connection = scope.connection {
+            if connection.usage.lastMetadataAt != nil, mustRedirect(connection, response) {
+                connection.usage.refresh = .closing
+                scope.exchange.closeConnection()
+                return
+            }
+            connection.usage.metadataRequested(now: shard.context.loop.now)
+            for topic in response.topics where namesTopics && topic.errorCode == .none {
+                connection.uses(TopicID(topic.topicID))
+            }
+        }
+        let leaders = shard.context.node.disconnectedLeaders.current(at: shard.context.loop.now).filter { leader in
+            response.topics.contains { $0.partitions.contains { $0.leaderID == leader.rawValue } }
+        }
+        guard !leaders.isEmpty, held.count < Self.heldMax else {
+            scope.exchange.respond(response)
+            return
+        }
+        if held.isEmpty { scheduleCheck() }
+        held.append(Held(exchange: scope.exchange, leaders: leaders, build: build))
+    }
+
+    /// Drops the held responses when a simulated process ends.
+    func removeAll() { held = [] }
+
+    private func mustRedirect(_ connection: ClientConnection, _ response: MetadataResponse) -> Bool
+    {
+        guard !shard.replicaManager.isolation.isEmpty else { return false }
+        return response.topics.contains { topic in
+            topic.partitions.contains { partition in
+                let key = PartitionKey(TopicID(topic.topicID), partition.partitionIndex)
+                return shard.replicaManager.isIsolatedLeader(of: key)
+                    || connection.usage.isProducer && shard.replicaManager.cannotCommit(to: key)
+            }
+        }
+    }
+
+    private func scheduleCheck() {
+        shard.context.loop.arm(at: shard.context.loop.now + Self.checkInterval) { self.check() }
+    }
+
+    private func check() {
+        // The controller fences a broker and moves its partitions in one batch of records.
+        let undecided = shard.context.node.disconnectedLeaders.current(at: shard.context.loop.now).filter {
+            shard.context.image.broker($0)?.isFenced == false
+        }
+        let ready = held.filter { $0.leaders.isDisjoint(with: undecided) }
+        held.removeAll { $0.leaders.isDisjoint(with: undecided) }
+        if !held.isEmpty { scheduleCheck() }
+        for request in ready { request.exchange.respond(request.build()) }
+    }
+}

@@ -1,0 +1,47 @@
+package import Controller
+package import Model
+package import WireMessages
+
+extension ElectLeadersResponse {
+    /// The response to a client without ALTER on the cluster. Version 0 has error codes only for partitions.
+    static func unauthorized(_ request: ElectLeadersRequest, version: Int16) -> ElectLeadersResponse
+    {
+        let partitions = request.topicPartitions?.flatMap { topic in
+            topic.partitions.map { TopicPartition(topic.topic, $0) }
+        }
+        return make(
+            .failure(ControllerError(.clusterAuthorizationFailed)), asked: partitions, version)
+    }
+
+    /// Returns the response for the outcome of an election.
+    package static func make(
+        _ outcome: Result<[ElectionResult], ControllerError>, asked: [TopicPartition]?,
+        _ version: Int16
+    ) -> ElectLeadersResponse {
+        var response = ElectLeadersResponse()
+        let results: [ElectionResult]
+        switch outcome {
+        case .success(let elected): results = elected
+        case .failure(let error):
+            if version >= 1 { response.errorCode = error.code }
+            results = (asked ?? []).map { ElectionResult(partition: $0, error: error) }
+        }
+        var places: [Identifier: Int] = [:]
+        for result in results {
+            var line = ElectLeadersResponse.PartitionResult()
+            line.partitionID = result.partition.partition
+            line.errorCode = result.error?.code ?? .none
+            line.errorMessage = result.error?.message
+            if let known = places[result.partition.topic] {
+                response.replicaElectionResults[known].partitionResult.append(line)
+            } else {
+                var topic = ElectLeadersResponse.ReplicaElectionResult()
+                topic.topic = result.partition.topic
+                places[result.partition.topic] = response.replicaElectionResults.count
+                topic.partitionResult = [line]
+                response.replicaElectionResults.append(topic)
+            }
+        }
+        return response
+    }
+}

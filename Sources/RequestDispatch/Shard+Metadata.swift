@@ -1,0 +1,94 @@
+internal import ClusterMembership
+internal import Coordinators
+package import Metadata
+package import Model
+internal import Replicas
+package import Replication
+internal import RequestPipeline
+package import Security
+package import ServerCore
+internal import ShareDelivery
+
+/// Passes the updates of the control plane to the shard's components, in the order in which they must apply them.
+extension Shard: MetadataListener {
+    package func apply(_ next: MetadataImage, _ delta: MetadataDelta) {
+        // Nothing may be written after the clean shutdown marker.
+        guard !context.isClosed else { return }
+        context.image = next
+        let placement = replicaManager.placement
+        guard placement.chooseAmongTwins() else { return }
+        if placement.mustReconcile {
+            brokerSettingsChanged()
+            placement.reconcile()
+        } else if delta.configs.contains(ConfigResource(.broker, ""))
+            || delta.configs.contains(ConfigResource(.broker, "\(context.nodeID.rawValue)"))
+        {
+            brokerSettingsChanged()
+        }
+        delta.deletedTopics.forEach { _, topic in
+            replicaManager.topicSettings.invalidate(topic.name)
+            context.metrics.topicDeleted(topic.name)
+            placement.remove(topic)
+        }
+        // Apply topic configs before partition changes, so that a smaller ISR is not checked against a stale
+        // `min.insync.replicas`.
+        for resource in delta.configs.elements where resource.kind == .topic {
+            replicaManager.topicSettingsChanged(resource.name)
+        }
+        for resource in delta.configs.elements where resource.kind == .group {
+            shares.settingsChanged(of: resource.name)
+        }
+        delta.forEachPartition(in: next) { change in
+            guard context.node.shardIndex(of: change.key) == context.index else { return }
+            placement.apply(change)
+        }
+        replicaManager.useNewSettings()
+        for id in delta.brokers.elements {
+            fetcherManager.brokerChanged(id)
+            replicaManager.brokerChanged(id)
+            coordinatorManager.brokerChanged(id)
+        }
+        coordinatorManager.metadataChanged(next, delta)
+        topicWaiter.checkTopicWaits()
+        placement.isFirstImage = false
+    }
+
+    private func brokerSettingsChanged() {
+        context.reloadBrokerSettings()
+        replicaManager.topicSettings.invalidateAll()
+        coordinatorManager.groupSettingsChanged()
+        shares.settingsChanged()
+        coordinatorManager.transactions.settingsChanged()
+        replicaManager.reloadTopicSettings()
+    }
+
+    package func replaceImage(with image: MetadataImage) { context.image = image }
+
+    package func snapshotLoaded() { replicaManager.placement.mustReconcile = true }
+
+    package func accessChanged(_ authorizer: Authorizer) {
+        context.authorizer = authorizer
+        coordinatorManager.accessChanged()
+    }
+
+    package func credentialsChanged(_ credentials: ScramCredentials) {
+        connectionManager.credentials = credentials
+    }
+
+    package func brokerRegistered(at epoch: BrokerEpoch) {
+        context.brokerEpoch = epoch
+        fetcherManager.brokerRegistered()
+    }
+
+    package func proposalAnswered(_ proposal: ISRProposal, _ verdict: ISRVerdict) {
+        replicaManager.proposalAnswered(proposal, verdict)
+    }
+
+    package func isolationChanged(to status: LeaderIsolation.Status) {
+        replicaManager.isolationChanged(to: status)
+    }
+
+    package func refreshClients(of topics: Set<TopicID>, movedFrom leader: BrokerID, at time: Instant) {
+        connectionManager.clientRefresher.refreshClients(of: topics, movedFrom: leader, at: time)
+    }
+}

@@ -1,0 +1,120 @@
+package import ClusterMembership
+package import Coordinators
+package import LogManager
+package import Model
+package import Ports
+package import Replicas
+package import RequestPipeline
+package import ServerCore
+package import ShareDelivery
+
+/// The components of one event loop. The shard creates and connects them, and request handlers reach them through it.
+///
+/// A partition's key assigns it to one shard for the life of the process, so partition state needs no locks. There are
+/// no weak references to a shard (decision 0062).
+package final class Shard {
+    package let context: ShardContext
+    package let replicaManager: ReplicaManager
+    package let appender: RecordAppender
+    package let fetchSessions: FetchSessionManager
+    let fetcherManager: ReplicaFetcherManager
+    package let cleaningManager: LogCleaningManager
+    package let coordinatorManager: CoordinatorManager
+    package let connectionManager: ConnectionManager
+    package let topicWaiter: TopicWaiter
+    /// The share group delivery state of the partitions that this shard leads.
+    package private(set) lazy var shares = ShardShares(
+        replicaManager: replicaManager, coordinatorManager: coordinatorManager)
+    private let gauges: PartitionGauges
+    package private(set) lazy var metadataResponder = MetadataResponder(self)
+    /// The last known active controller.
+    package var controllerID: BrokerID?
+    /// The last known `kraft.version`. It comes from the quorum and is not part of the metadata image.
+    package var kraftVersion: Int16 = 0
+    /// The API versions of the active controller, or nil until this broker has received them.
+    package var controllerVersions: PeerVersions?
+    /// All shards of the node by index, this one included. Set before the loops serve.
+    package private(set) var peers: [LoopBound<Shard>] = []
+    /// The node's control plane, which runs on the metadata loop. Set before the loops serve requests.
+    package private(set) var cluster: LoopBound<ClusterLink>?
+
+    package init(index: Int, loop: any Loop, node: Node, storage: BrokerStorage) {
+        context = ShardContext(index: index, loop: loop, node: node)
+        gauges = PartitionGauges(registry: node.metrics)
+        replicaManager = ReplicaManager(context: context, storage: storage)
+        appender = RecordAppender(replicaManager)
+        fetchSessions = FetchSessionManager(replicaManager)
+        fetcherManager = ReplicaFetcherManager(replicaManager)
+        cleaningManager = LogCleaningManager(replicaManager)
+        topicWaiter = TopicWaiter(context: context)
+        coordinatorManager = CoordinatorManager(
+            replicaManager: replicaManager, appender: appender, topicWaiter: topicWaiter)
+        connectionManager = ConnectionManager(context: context)
+        replicaManager.partitionListener = self
+        replicaManager.followerListener = fetcherManager
+        replicaManager.corruptionListener = cleaningManager
+        replicaManager.transactionVerifier = coordinatorManager
+    }
+
+    /// Gives each component the references to its counterparts on all shards.
+    package func connect(to group: ShardGroup) {
+        peers = group.shards
+        replicaManager.peers = group.replicaManagers
+        appender.peers = group.appenders
+        fetchSessions.peers = group.fetchSessions
+        coordinatorManager.peers = group.coordinatorManagers
+        shares.peers = group.shares
+    }
+
+    /// Connects the shard to the control plane. Both arguments must refer to the same object.
+    package func connect(to cluster: LoopBound<ClusterLink>, as controlPlane: LoopBound<any ControlPlane>) {
+        self.cluster = cluster
+        context.controlPlane = controlPlane
+    }
+
+    /// Starts the periodic update of this loop's liveness and gauges.
+    package func start() {
+        context.loop.arm(at: context.loop.now + PartitionGauges.interval) { [self] in
+            context.node.health.dataLoopRan(context.index, at: context.loop.now)
+            gauges.count(replicaManager, fetcherManager, fetchSessions)
+            coordinatorManager.updateGauges()
+            shares.countRecords()
+            start()
+        }
+    }
+
+    /// Drops the references to the control plane.
+    package func disconnectFromCluster() {
+        cluster = nil
+        context.controlPlane = nil
+    }
+
+    /// Breaks the reference cycles of the components when a simulated process ends.
+    package func processEnded() {
+        connect(to: ShardGroup([]))
+        disconnectFromCluster()
+        // Parked requests in the partitions refer back to the shard.
+        replicaManager.partitions = [:]
+        fetcherManager.processEnded()
+        coordinatorManager.groupCoordinators = [:]
+        topicWaiter.topicWaits = []
+        fetchSessions.processEnded()
+        metadataResponder.removeAll()
+        connectionManager.clientRefresher.removeAll()
+    }
+}
+
+extension Shard: PartitionListener {
+    package func leadershipBegan(_ partition: Partition, _ epoch: LeaderEpoch) {
+        coordinatorManager.leadershipBegan(partition, epoch)
+        shares.leadershipBegan(partition, epoch)
+        guard partition.name.topic == InternalTopics.offsets else { return }
+        leadershipEnded(partition)
+        coordinatorManager.startGroupCoordinator(at: partition, epoch)
+    }
+
+    package func leadershipEnded(_ partition: Partition) {
+        coordinatorManager.leadershipEnded(partition)
+        shares.leadershipEnded(partition)
+    }
+}

@@ -1,0 +1,36 @@
+package import ClusterMembership
+internal import Coordinators
+package import LogManager
+package import Ports
+internal import Replicas
+internal import ServerCore
+internal import ShareDelivery
+
+/// References to the components of all shards of a node, each bound to its loop. Every array is ordered by shard index.
+package struct ShardGroup: Sendable {
+    package let shards: [LoopBound<Shard>]
+    let replicaManagers: [LoopBound<ReplicaManager>]
+    let appenders: [LoopBound<RecordAppender>]
+    let fetchSessions: [LoopBound<FetchSessionManager>]
+    let coordinatorManagers: [LoopBound<CoordinatorManager>]
+    let shares: [LoopBound<ShardShares>]
+    package let logReceivers: [LoopBound<any LogReceiver>]
+    package let logOwners: [LoopBound<any LogOwner>]
+    package let metadataListeners: [LoopBound<any MetadataListener>]
+
+    /// Creates the group. The shards must not be in use on their loops yet.
+    package init(_ all: [Shard]) {
+        func bind<Component>(_ component: (Shard) -> Component) -> [LoopBound<Component>] {
+            all.map { LoopBound(component($0), on: $0.context.loop) }
+        }
+        shards = bind { $0 }
+        replicaManagers = bind { $0.replicaManager }
+        appenders = bind { $0.appender }
+        fetchSessions = bind { $0.fetchSessions }
+        coordinatorManagers = bind { $0.coordinatorManager }
+        shares = bind { $0.shares }
+        logReceivers = bind { $0.replicaManager.placement }
+        logOwners = bind { $0.replicaManager.maintenance }
+        metadataListeners = bind { $0 }
+    }
+}

@@ -1,0 +1,133 @@
+internal import Bytes
+internal import Model
+internal import Ports
+internal import ServerCore
+internal import Telemetry
+internal import Wire
+
+/// The state of a connection that is charged to the `ResponseBudget`.
+struct ResponseMemory {
+    /// How often a charged connection checks whether its client is reading.
+    static let checkInterval = Duration.milliseconds(250)
+    /// The number of consecutive checks without progress after which the connection may be closed.
+    static let stalledChecksMax = 4
+    /// A client makes progress when it has read this fraction of the memory that it holds.
+    static let progressDivisor = 8
+    /// How long a request waits for response memory before its connection is closed.
+    static let waitMax = Duration.seconds(30)
+    /// The number of requests in flight that a client may have while the budget is full.
+    static let inFlightWhenFullMax = 8
+
+    var reservation: ResponseReservation?
+    var isCheckArmed = false
+    /// The number of bytes that had been sent when the client last made progress.
+    var sentAtProgress = 0
+    var stalledChecks = 0
+    /// The timeouts of the requests that are waiting for memory, by slot.
+    var waiting: [UInt64: TimerID] = [:]
+}
+
+extension ClientConnection {
+    /// Brings the connection's charge in line with the memory that its unread responses hold.
+    func updateResponseCharge() {
+        unread.update(unsent: connection.unsentByteCount)
+        let held = unread.memory + waitingBytes
+        let size = held < ResponseBudget.smallMax ? 0 : held
+        guard size != chargedBytes else { return }
+        let hasGrown = size > chargedBytes
+        chargedBytes = size
+        // The old reservation is released after the assignment, because releasing it may resume other requests.
+        let old = responseMemory.reservation
+        responseMemory.reservation = size == 0 ? nil : server.responses.charge(size)
+        withExtendedLifetime(old) {}
+        guard hasGrown else { return }
+        armProgressCheck()
+        // The transport does not report a queue that leaves in one write, so the next turn checks again.
+        LoopBound(self, on: connection.loop).post { $0.regulate() }
+    }
+
+    /// Returns the connection's charge. Called when the transport has dropped the send queue.
+    func releaseResponseMemory() {
+        unread = UnreadResponses()
+        waitingBytes = 0
+        chargedBytes = 0
+        for timer in responseMemory.waiting.values { connection.loop.disarm(timer) }
+        let old = responseMemory
+        responseMemory = ResponseMemory()
+        withExtendedLifetime(old) {}
+    }
+
+    private func armProgressCheck() {
+        guard !responseMemory.isCheckArmed else { return }
+        responseMemory.isCheckArmed = true
+        connection.loop.arm(at: connection.loop.now + ResponseMemory.checkInterval) { [weak self] in
+            self?.checkProgress()
+        }
+    }
+
+    private func checkProgress() {
+        responseMemory.isCheckArmed = false
+        regulate()
+        let sent = unread.queuedBytes - connection.unsentByteCount
+        if sent - responseMemory.sentAtProgress >= chargedBytes / ResponseMemory.progressDivisor {
+            responseMemory.sentAtProgress = sent
+            responseMemory.stalledChecks = 0
+        } else {
+            responseMemory.stalledChecks += 1
+        }
+        guard chargedBytes > 0 else { return }
+        guard responseMemory.stalledChecks >= ResponseMemory.stalledChecksMax,
+            server.responses.mustEvict
+        else { return armProgressCheck() }
+        report(.slowReader, "The client does not read its responses, and their memory is needed.")
+        close()
+        connection.close(discarding: true)
+        releaseResponseMemory()
+    }
+
+    /// Runs the read-only request of `exchange` again when `size` bytes are reserved for its response.
+    func waitForResponseMemory(_ size: Int, for exchange: Exchange, slot: UInt64) {
+        guard !isClosed else { return }
+        server.metrics.limitReached(.responseWait)
+        // Only the frame is kept while the request waits.
+        inFlightBytes -= exchange.entryBytes
+        let frame = exchange.frame.detached()
+        let bound = LoopBound(self, on: connection.loop)
+        let deadline = connection.loop.now + ResponseMemory.waitMax
+        responseMemory.waiting[slot] = connection.loop.arm(at: deadline) { [weak self] in
+            self?.closeForLackOfMemory()
+        }
+        let isQueued = server.responses.wait(for: size, requestBytes: frame.count) { reservation in
+            bound.post { $0.resume(frame, slot: slot, with: reservation) }
+        }
+        if !isQueued { closeForLackOfMemory() }
+    }
+
+    private func resume(_ frame: SharedBytes, slot: UInt64, with reservation: ResponseReservation) {
+        guard !isClosed, let timer = responseMemory.waiting.removeValue(forKey: slot) else {
+            return
+        }
+        connection.loop.disarm(timer)
+        server.turns.enqueue(isExpensive: false) { [weak self] in
+            guard let self, !isClosed else { return }
+            dispatch(frame, slot: slot, reservation: reservation)
+        }
+    }
+
+    /// Closes the connection because a response cannot get memory.
+    func closeForLackOfMemory() {
+        guard !isClosed else { return }
+        report(
+            .responseMemory,
+            "Unread responses have used up the response memory. The client can retry.")
+        close()
+    }
+
+    /// Counts and logs that the connection is being closed because of `limit`.
+    func report(_ limit: RequestLimit, _ cause: String) {
+        server.metrics.limitReached(limit)
+        server.context.node.log.write(
+            .warn, "connectionClosedByLimit", peer: PeerAddress.host(of: peer),
+            ["peer": peer, "limit": limit.rawValue, "cause": cause])
+    }
+}

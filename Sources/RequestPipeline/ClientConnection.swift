@@ -1,0 +1,405 @@
+package import Bytes
+package import Model
+package import Ports
+internal import Security
+package import ServerCore
+internal import Wire
+
+/// The server side of a client connection. It turns frames into `Exchange`s and sends the responses in request order.
+///
+/// Requests on one connection are processed concurrently. A response is held back until all earlier responses have been
+/// sent. Partitions receive the requests in order, because an event loop runs posted work in order.
+///
+/// Back-pressure: the connection stops reading and starting requests while it has `inFlightMax` requests in flight,
+/// `inFlightBytesMax` request bytes in flight, or `unsentMax` unsent response bytes. It also stops reading while the
+/// node's `RequestBudget` is exhausted, unless the peer is another node. One read can contain thousands of requests, so
+/// the connection yields the event loop after `turnMax`.
+///
+/// Unread responses are charged to the node's `ResponseBudget`. Requests that arrive when the loop has used up its time
+/// slice wait in the `TurnScheduler`.
+package final class ClientConnection: ConnectionHandler {
+    /// The maximum number of requests in flight on one connection.
+    static let inFlightMax = 256
+    /// The maximum total size in bytes of the requests in flight. The request that crosses the limit is still accepted.
+    static let inFlightBytesMax = 32 << 20
+    /// The number of unsent response bytes at which the connection stops starting requests.
+    static let unsentMax = 16 << 20
+
+    /// How long the requests from one read may occupy the event loop.
+    private static let turnMax = Duration.milliseconds(2)
+    private static let turnNanoseconds = turnMax.inMilliseconds * 1_000_000
+    /// The size up to which a request of `latencySensitive` starts even if the loop's time slice is used up.
+    private static let promptFrameMax = 32 << 10
+    private static let latencySensitive: Set<ApiKey> = [
+        .produce, .fetch, .heartbeat, .consumerGroupHeartbeat, .apiVersions,
+    ]
+
+    /// The broker that sends its heartbeats on this connection, if any.
+    package var heartbeatOf: BrokerID?
+    /// True if the fetches on this connection come from a follower.
+    package var isFollowers = false
+    package let server: RequestServer
+    let connection: any Connection
+    /// The pending responses in request order. An element is nil while its request is in flight.
+    private var slots: [Answer?] = []
+    private var firstSlot: UInt64 = 0
+    /// The total size in bytes of the requests in flight.
+    package var inFlightBytes = 0
+    /// The total size in bytes of the completed responses that are waiting for earlier responses.
+    var waitingBytes = 0
+    /// The memory of the responses in the send queue.
+    var unread = UnreadResponses()
+    /// The bytes that are charged to the `ResponseBudget`.
+    var chargedBytes = 0
+    var responseMemory = ResponseMemory()
+    /// Whether the last requests took `turnMax` or longer to start.
+    private var isExpensive = false
+    private var isReading = true
+    /// True while the connection is queued for memory in the node's `RequestBudget`.
+    private var isInLine = false
+    /// True if the requests show that the peer is another node. Nil while the peer has sent only ApiVersions and SASL
+    /// requests.
+    package var isNodes: Bool? {
+        didSet {
+            guard let provisionalPool else { return }
+            if isNodes == true {
+                provisionalPool.remove(self)
+            } else {
+                provisionalPool.reject(self)
+            }
+        }
+    }
+    /// Set while the connection exceeds a limit and has not yet proven to be a broker's.
+    weak var provisionalPool: ProvisionalConnections?
+    /// The time until which the client is throttled for exceeding its quota.
+    private var mutedUntil = Instant.zero
+    /// Requests that have been read but not started.
+    private var held: [SharedBytes] = []
+    private var isGoingOn = false
+    /// The large frame that is currently being received, if any.
+    var arrival: Arrival?
+    var isWatchingArrivals = false
+    package private(set) var isClosed = false
+    /// True if no other received request follows the one that is being started.
+    private var isBeginningLast = false
+    /// Fetch requests that are waiting for records.
+    private var parkedFetches: [any ParkedFetch] = []
+    /// Tracks the first batch of each producer on this connection until that batch is acknowledged.
+    package var firstBatches = FirstBatches()
+    package var usage = ConnectionUsage()
+    /// The client's principal and authentication state.
+    package var identity: ClientIdentity
+    /// True after authentication has failed. The connection then ignores all further requests.
+    private(set) var isRefused = false
+    /// The ID by which share sessions refer to this connection. Nil until the connection opens a share session.
+    package var shareConnection: UInt64?
+
+    /// - Parameter identity: The existing identity of a connection that has moved from another event loop.
+    init(server: RequestServer, connection: any Connection, _ identity: ClientIdentity? = nil) {
+        self.server = server
+        self.connection = connection
+        let door = server.context.node.logins.door(of: server.listener.name)
+        self.identity = identity ?? ClientIdentity(login: door.map { ServerLogin($0.terms) })
+        server.connections.connectionOpened()
+        if identity == nil, door != nil { awaitLogin() }
+    }
+
+    var peer: String { connection.peer }
+
+    /// Returns the client's principal, such as `User:ann`. On a SASL listener it is the authenticated user. On other
+    /// listeners it derives from the client certificate, if there is one.
+    func principal() throws(RequestError) -> Identifier {
+        if let known = identity.principal { return known }
+        let subject = identity.login == nil ? connection.peerSubject : nil
+        guard
+            let found = server.context.node.security.principal(
+                ofSubject: subject, by: server.listener.name)
+        else { throw .namelessSubject(subject ?? "") }
+        identity.principal = found
+        return found
+    }
+
+    /// The client's host in the format of group descriptions. Cached because every heartbeat needs it.
+    package private(set) lazy var shownHost = PeerAddress.shownHost(of: peer)
+
+    package func connected(_ connection: any Connection) {}
+
+    package func received(_ frames: [SharedBytes], on connection: any Connection) {
+        arrivalEnded()
+        take(frames)
+    }
+
+    /// Starts requests until a limit is reached, and holds the rest.
+    ///
+    /// - Parameter isScheduled: True if the `TurnScheduler` has already given this connection its turn.
+    private func take(_ frames: [SharedBytes], isScheduled: Bool = false) {
+        let began = connection.loop.clock
+        if !isScheduled, server.turns.isSliceOver(at: began), !isPrompt(frames) {
+            server.metrics.limitReached(.turnTime)
+            held += frames
+            return regulate()
+        }
+        for (index, frame) in frames.enumerated() where !isClosed {
+            guard held.isEmpty, mayBegin, index == 0 || !isExpensive else {
+                held += frames[index...]
+                break
+            }
+            isBeginningLast = index == frames.count - 1
+            begin(frame)
+            isExpensive =
+                connection.loop.clock.nanoseconds - began.nanoseconds >= Self.turnNanoseconds
+        }
+        regulate()
+    }
+
+    /// Whether `frames` may start although the loop's time slice is used up.
+    private func isPrompt(_ frames: [SharedBytes]) -> Bool {
+        guard !isExpensive else { return false }
+        return isNodes == true
+            || frames.allSatisfy { frame in
+                guard (2...Self.promptFrameMax).contains(frame.count) else { return false }
+                let api = ApiKey(rawValue: frame.integer(at: 0))
+                return Self.latencySensitive.contains(api)
+                    || server.listener.kind == .controller && !api.canWaitForResponseMemory
+            }
+    }
+
+    /// True if the limits and the quota of this connection allow another request to start.
+    private var mayBegin: Bool {
+        slots.count < Self.inFlightMax && inFlightBytes < Self.inFlightBytesMax
+            && connection.unsentByteCount + waitingBytes < Self.unsentMax
+            && connection.loop.now >= mutedUntil && hasResponseMemory
+    }
+
+    /// Whether the memory for responses allows another request. A connection with few requests in flight and no
+    /// unread responses always proceeds.
+    private var hasResponseMemory: Bool {
+        if chargedBytes > 0 { return chargedBytes < Self.unsentMax && !server.responses.isFull }
+        return slots.count < ResponseMemory.inFlightWhenFullMax || isNodes == true
+            || !server.responses.isFull
+    }
+
+    /// Schedules the held requests to start in a later turn of the event loop.
+    private func goOnSoon() {
+        guard !isGoingOn else { return }
+        isGoingOn = true
+        server.turns.enqueue(isExpensive: isExpensive) { [weak self] in self?.goOn() }
+    }
+
+    private func goOn() {
+        isGoingOn = false
+        guard !isClosed else { return }
+        let frames = held
+        held = []
+        take(frames, isScheduled: true)
+    }
+
+    /// Moves the connection to the event loop of `shard` and restarts the request in `frame` there. Returns false if
+    /// the connection has other pending requests.
+    package func move(
+        to loop: any Loop, with frame: SharedBytes,
+        makeServer: @escaping @Sendable () -> RequestServer
+    ) -> Bool {
+        guard isBeginningLast, slots.count == 1, !isClosed else { return false }
+        let identity = identity
+        let isMoved = connection.move(to: loop, hearing: [frame]) { connection in
+            ClientConnection(server: makeServer(), connection: connection, identity)
+        }
+        guard isMoved else { return false }
+        server.connectionManager.clientRefresher.unregister(self)
+        isClosed = true
+        slots = []
+        parkedFetches = []
+        releaseResponseMemory()
+        server.connections.connectionClosed()
+        return true
+    }
+
+    private func begin(_ frame: SharedBytes) {
+        guard provisionalPool?.allows(frame, on: self) != false else { return }
+        guard identity.login == nil || admits(frame) else { return }
+        let slot = firstSlot + UInt64(slots.count)
+        slots.append(nil)
+        inFlightBytes += frame.count
+        dispatch(frame, slot: slot, reservation: nil)
+    }
+
+    /// Passes the request in `slot` to its handler. `reservation` is memory that the request has waited for.
+    func dispatch(_ frame: SharedBytes, slot: UInt64, reservation: ResponseReservation?) {
+        let origin = Exchange.Origin.connection(LoopBound(self, on: connection.loop), slot: slot)
+        do throws(RequestError) {
+            try server.begin(frame, from: self, origin: origin, reservation: reservation)
+        } catch {
+            server.refused(error, peer: peer)
+            close()
+        }
+    }
+
+    /// Registers a fetch that may wait for records, so that the fetch completes when the connection closes.
+    package func park(_ fetch: any ParkedFetch) {
+        parkedFetches.removeAll { $0.isAnswered }
+        parkedFetches.append(fetch)
+    }
+
+    /// Completes all waiting fetches now. Responses are sent in order, so a waiting fetch would delay later requests.
+    package func makeWay() {
+        for fetch in parkedFetches { fetch.interrupt() }
+    }
+
+    /// Stores the response to the request in `slot` and sends all responses that are ready.
+    func answer(_ answer: Answer, to exchange: Exchange, slot: UInt64) {
+        server.metrics.requestAnswered(
+            exchange.header.apiKey, isFollower: isFollowers && exchange.header.apiKey == .fetch,
+            took: connection.loop.clock - exchange.receivedAt, at: connection.loop.now)
+        guard !isClosed else { return }
+        precondition(slot >= firstSlot, "a request is answered once")
+        let index = Int(slot - firstSlot)
+        precondition(slots[index] == nil, "a request is answered once")
+        slots[index] = answer
+        inFlightBytes -= exchange.frame.count + exchange.entryBytes
+        if index == 0 { sendReady() } else { waitingBytes += answer.byteCount }
+        regulate()
+    }
+
+    /// Queues output that has no corresponding request, such as a raw SASL token or a close.
+    func place(_ answer: Answer) {
+        guard !isClosed else { return }
+        slots.append(answer)
+        if slots.count == 1 { sendReady() } else { waitingBytes += answer.byteCount }
+    }
+
+    /// Stops reading and ignores all remaining frames. Called when authentication fails.
+    func stopHearing() {
+        isRefused = true
+        regulate()
+    }
+
+    private func sendReady() {
+        var pieces: [OutgoingPiece] = []
+        var sent = 0
+        var memory = 0
+        while sent < slots.count, let answer = slots[sent] {
+            // The first response was never added to `waitingBytes`.
+            let size = answer.byteCount
+            if sent > 0 { waitingBytes -= size }
+            memory += size
+            sent += 1
+            switch answer {
+            case .pieces(let more): if pieces.isEmpty { pieces = more } else { pieces += more }
+            case .none: break
+            case .close:
+                if !pieces.isEmpty { connection.send(pieces) }
+                close()
+                return
+            }
+        }
+        slots.removeFirst(sent)
+        firstSlot += UInt64(sent)
+        guard !pieces.isEmpty else { return }
+        let unsent = connection.unsentByteCount
+        unread.update(unsent: unsent)
+        connection.send(pieces)
+        unread.add(bytes: connection.unsentByteCount - unsent, memory: memory)
+    }
+
+    func regulate() {
+        if chargedBytes > 0 || unread.memory + waitingBytes >= ResponseBudget.smallMax {
+            updateResponseCharge()
+        }
+        let mayBegin = mayBegin
+        if mayBegin, !held.isEmpty { goOnSoon() }
+        let shouldRead =
+            mayBegin && held.isEmpty && !isRefused && arrival?.isCounted != false && hasRoom()
+        guard shouldRead != isReading, !isClosed else { return }
+        isReading = shouldRead
+        connection.setReading(shouldRead)
+        if !shouldRead { server.metrics.readingPaused() }
+    }
+
+    /// Throttles the client: the connection neither reads nor starts requests for `length` (KIP-219).
+    package func mute(for length: Duration) {
+        guard length > .zero, !isClosed else { return }
+        mutedUntil = max(mutedUntil, connection.loop.now + length)
+        connection.loop.arm(at: mutedUntil) { [weak self] in self?.unmute() }
+        regulate()
+    }
+
+    private func unmute() {
+        if connection.loop.now >= mutedUntil, !isClosed { regulate() }
+    }
+
+    /// Returns true if the node's `RequestBudget` allows more requests. Otherwise queues the connection for memory.
+    private func hasRoom() -> Bool {
+        guard !isInLine else { return false }
+        guard !mayBeNodes, let budget = server.budget, budget.isFull else { return true }
+        let bound = LoopBound(self, on: connection.loop)
+        isInLine = budget.standInLine { bound.post { $0.letIn(by: budget) } }
+        return !isInLine
+    }
+
+    /// True if the peer is another node or claims to be one. Such connections are exempt from the `RequestBudget`.
+    var mayBeNodes: Bool { isNodes ?? (identity.software.name == PeerVersions.softwareName) }
+
+    private func letIn(by budget: RequestBudget) {
+        isInLine = false
+        regulate()
+        // Resume the next connection only after the read that `regulate` may have started.
+        connection.loop.post { budget.letNextIn() }
+    }
+
+    package func drained(_ connection: any Connection) { regulate() }
+
+    func close() {
+        guard !isClosed else { return }
+        isClosed = true
+        slots = []
+        connection.close(discarding: false)
+    }
+
+    package func processEnded() {
+        for fetch in parkedFetches { fetch.processEnded() }
+        parkedFetches = []
+    }
+
+    package func closed(_ connection: any Connection, _ reason: CloseReason) {
+        isClosed = true
+        slots = []
+        held = []
+        releaseResponseMemory()
+        provisionalPool?.remove(self)
+        arrivalEnded()
+        makeWay()
+        parkedFetches = []
+        server.connections.connectionClosed()
+        server.connectionClosed(self, reason)
+        if let shareConnection { server.dispatcher.shareConnectionClosed(shareConnection) }
+    }
+}
+
+/// The outcome of a request: a response, no response, or a closed connection.
+enum Answer: Sendable {
+    /// A complete response frame, including the length prefix.
+    case pieces([OutgoingPiece])
+    /// No response, as for Produce with acks=0.
+    case none
+    /// Closes the connection instead of responding.
+    case close
+
+    /// The estimated memory in bytes that the response holds.
+    var byteCount: Int {
+        guard case .pieces(let pieces) = self else { return 0 }
+        return UnreadResponses.memory(of: pieces)
+    }
+}
+
+/// The software name and version that a client reports in ApiVersions (KIP-511).
+package struct ClientSoftware: Equatable, Sendable {
+    package let name: String
+    package let version: String
+
+    package init(name: String, version: String) {
+        self.name = name
+        self.version = version
+    }
+    static let unknown = ClientSoftware(name: "unknown", version: "unknown")
+}

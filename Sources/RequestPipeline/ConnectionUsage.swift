@@ -1,0 +1,59 @@
+package import Model
+
+/// A summary of how a client has used one connection. It determines whether a failover concerns that client.
+package struct ConnectionUsage {
+    /// The most topics that are tracked. A connection that uses more counts as using all topics.
+    static let topicsMax = 64
+
+    /// The progress of a forced metadata refresh (`ClientRefresher`).
+    ///
+    ///     none ◀──▶ pending ──▶ closing
+    package enum Refresh {
+        case none
+        /// The connection will be closed unless the client requests metadata first.
+        case pending
+        /// The connection closes after the outstanding responses. Further Produce requests are not processed.
+        case closing
+    }
+
+    package var refresh = Refresh.none
+    /// The connection's key in the shard's `ClientRefresher`, or nil before it has used a topic.
+    var registration: UInt64?
+    /// The broker that replicates over this connection, if any.
+    package var follower: BrokerID?
+    package private(set) var lastMetadataAt: Instant?
+    package private(set) var isProducer = false
+    /// True if the client has produced with `acks=0`. It would not notice records that a disconnect drops.
+    private var producesWithoutAcks = false
+    private var topics: Set<TopicID> = []
+    /// The topic added last. Comparing with it saves hashing for most requests.
+    private var lastTopic: TopicID?
+
+    mutating func add(_ topic: TopicID) {
+        guard topic != lastTopic else { return }
+        lastTopic = topic
+        if topics.count <= Self.topicsMax { topics.insert(topic) }
+    }
+
+    package mutating func metadataRequested(now: Instant) {
+        lastMetadataAt = now
+        if refresh == .pending { refresh = .none }
+    }
+
+    /// Records a Produce request. Returns false if the broker must close the connection instead of processing it.
+    package mutating func admitProduce(expectsResponse: Bool) -> Bool {
+        isProducer = true
+        if !expectsResponse { producesWithoutAcks = true }
+        if case .pending = refresh { refresh = expectsResponse ? .closing : .none }
+        if case .closing = refresh { return false }
+        return true
+    }
+
+    /// Returns true if the client may still send requests to the broker that led partitions of `moved` until `time`,
+    /// and can be disconnected without losing records.
+    func needsRefresh(of moved: Set<TopicID>, movedAt time: Instant) -> Bool {
+        guard refresh == .none, !producesWithoutAcks, follower == nil else { return false }
+        if let lastMetadataAt, lastMetadataAt > time { return false }
+        return topics.count > Self.topicsMax || !topics.isDisjoint(with: moved)
+    }
+}

@@ -1,0 +1,111 @@
+internal import Bytes
+internal import Model
+internal import Ports
+internal import ServerCore
+internal import Wire
+
+/// One loop's connections to the inter-broker listener that exceed a limit but may come from another broker.
+///
+/// A connection flood must not keep a follower out, and the source address does not identify a broker. Therefore
+/// a connection over the limit stays open until its requests show what it is (decision 0083):
+///
+///     silent ──ApiVersions with a broker's client id──► announced ──inter-broker request──► admitted
+///
+/// Any other request, a timeout or an eviction rejects the connection.
+final class ProvisionalConnections {
+    /// The upper limit of `capacity`.
+    static let capacityMax = 128
+    /// How long a plaintext connection may stay silent, and how long an announced one is safe from eviction.
+    static let grace = Duration.seconds(1)
+    /// How long a connection may stay provisional, including the TLS and SASL handshakes.
+    static let timeout = Duration.seconds(10)
+
+    private struct Entry {
+        let connection: ClientConnection
+        let reason: ConnectionRejection
+        let acceptedAt: Instant
+        var timer: TimerID
+        var isAnnounced = false
+    }
+
+    private let loop: any Loop
+    private let capacity: Int
+    /// Oldest first.
+    private var entries: [Entry] = []
+
+    /// All loops together use at most half of the descriptors between `DescriptorSupply.noneForClients` and
+    /// `.noneForConnections`, which are a 32nd of the limit.
+    init(loop: any Loop, descriptorLimit: Int, loopCount: Int) {
+        self.loop = loop
+        capacity = min(max(descriptorLimit / 64 / loopCount, 1), Self.capacityMax)
+    }
+
+    /// Evicts a connection if the pool is full. Returns false if all entries are safe from eviction.
+    func reserveSlot() -> Bool {
+        guard entries.count >= capacity else { return true }
+        let candidate =
+            entries.first { !$0.isAnnounced }
+            ?? entries.first { loop.now - $0.acceptedAt >= Self.grace }
+        guard let victim = candidate else { return false }
+        reject(victim.connection)
+        return true
+    }
+
+    /// Adds a connection for which `reserveSlot` returned true.
+    func add(_ connection: ClientConnection, reason: ConnectionRejection, isEncrypted: Bool) {
+        connection.provisionalPool = self
+        connection.identity.countsTowardsLimit = false
+        let timer = rejectLater(connection, after: isEncrypted ? Self.timeout : Self.grace)
+        entries.append(
+            Entry(connection: connection, reason: reason, acceptedAt: loop.now, timer: timer))
+    }
+
+    /// Returns whether a request may be handled. Rejects the connection unless its first request is a broker's.
+    func allows(_ frame: SharedBytes, on connection: ClientConnection) -> Bool {
+        guard let index = entries.firstIndex(where: { $0.connection === connection }),
+            !entries[index].isAnnounced
+        else { return true }
+        guard Self.announcesBroker(frame) else {
+            reject(connection)
+            return false
+        }
+        loop.disarm(entries[index].timer)
+        entries[index].timer = rejectLater(connection, after: Self.timeout)
+        entries[index].isAnnounced = true
+        return true
+    }
+
+    /// Forgets a connection that has closed or that has proven to be a broker's.
+    func remove(_ connection: ClientConnection) { _ = takeEntry(of: connection) }
+
+    /// Closes a provisional connection and counts the rejection.
+    func reject(_ connection: ClientConnection) {
+        guard let entry = takeEntry(of: connection) else { return }
+        let server = connection.server
+        server.connectionManager.recordRejection(entry.reason, of: connection.peer, by: server.listener)
+        connection.close()
+    }
+
+    private func takeEntry(of connection: ClientConnection) -> Entry? {
+        connection.provisionalPool = nil
+        guard let index = entries.firstIndex(where: { $0.connection === connection }) else {
+            return nil
+        }
+        loop.disarm(entries[index].timer)
+        return entries.remove(at: index)
+    }
+
+    private func rejectLater(_ connection: ClientConnection, after delay: Duration) -> TimerID {
+        loop.arm(at: loop.now + delay) { self.reject(connection) }
+    }
+
+    private static func announcesBroker(_ frame: SharedBytes) -> Bool {
+        do throws(DecodeError) {
+            var reader = ByteReader(frame)
+            let header = try RequestHeader(request: &reader)
+            return header.apiKey == .apiVersions && header.clientID?.hasPrefix("broker-") == true
+        } catch {
+            return false
+        }
+    }
+}

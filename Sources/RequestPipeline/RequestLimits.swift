@@ -1,0 +1,65 @@
+package import Bytes
+package import Wire
+
+/// Limits on the entries of one request. An entry is an array element or a tagged field, at any depth.
+///
+/// Decoding, authorizing and handling an entry takes a few microseconds and a few hundred bytes. These limits
+/// therefore bound the memory of a request and the time for which it holds an event loop. The broker closes the
+/// connection of a request that exceeds them, as it does for one that exceeds `socket.request.max.bytes`.
+package enum RequestEntries {
+    /// The limit for most APIs.
+    static let standardMax = 250_000
+    /// The limit for APIs that visit a coordinator or validate a configuration for each entry.
+    static let costlyMax = 100_000
+    /// The limit for APIs that compare each entry with many others. No limit is lower.
+    package static let comparedMax = 1_000
+    /// The limit on the number of entries multiplied by the length of the longest string. Handlers copy or hash
+    /// an enclosing name, such as a topic or a group id, once for each partition below it.
+    static let flattenedBytesMax = 64 << 20
+    /// How often a describe request is served for the same resource. Further repetitions are ignored.
+    package static let repeatsMax = 4
+    /// The estimated memory of one entry while its request is in flight.
+    package static let memoryEach = 256
+    /// Requests with at most this many entries are charged to the `RequestBudget` by their frame alone.
+    package static let unchargedMax = 64
+
+    private static let limits: [ApiKey: Int] = [
+        .describeGroups: costlyMax, .consumerGroupDescribe: costlyMax,
+        .shareGroupDescribe: costlyMax, .streamsGroupDescribe: costlyMax, .deleteGroups: costlyMax,
+        .describeTransactions: costlyMax, .createTopics: costlyMax, .alterConfigs: costlyMax,
+        .incrementalAlterConfigs: costlyMax, .createAcls: costlyMax, .deleteAcls: costlyMax,
+        .describeShareGroupOffsets: costlyMax,
+        .joinGroup: comparedMax, .updateFeatures: comparedMax,
+        .describeDelegationToken: comparedMax, .brokerRegistration: comparedMax * 10,
+        // A broker reports all its partitions at once, with several entries for each.
+        .alterPartition: ByteReader.elementBudgetDefault,
+        .assignReplicasToDirs: ByteReader.elementBudgetDefault,
+    ]
+
+    /// APIs whose long strings are values, such as certificates or offset metadata, rather than enclosing names.
+    private static let withLongValues: Set<ApiKey> = [
+        .alterConfigs, .incrementalAlterConfigs, .createTopics, .offsetCommit, .txnOffsetCommit,
+    ]
+
+    /// The number of entries that a request of `api` may have.
+    static func limit(of api: ApiKey) -> Int { limits[api] ?? standardMax }
+
+    /// Decodes a request body and returns it with its number of entries.
+    ///
+    /// - Throws: `tooManyElements` if the request exceeds a limit on entries, or another error if it is malformed
+    ///   or its strings exceed a `NormalizationBudget`.
+    package static func decode<Request: RequestMessage>(
+        _ body: SharedBytes, version: Int16
+    ) throws(DecodeError) -> (request: Request, entries: Int) {
+        let limit = limit(of: Request.apiKey)
+        var reader = ByteReader(body, elementBudget: limit)
+        reader.normalizationBudget = NormalizationBudget()
+        let request = try Request(from: &reader, version: version)
+        let entries = limit - reader.elementBudget
+        guard
+            entries * reader.longestString <= flattenedBytesMax
+                || withLongValues.contains(Request.apiKey)
+        else { throw .tooManyElements }
+        return (request, entries)
+    }
+}

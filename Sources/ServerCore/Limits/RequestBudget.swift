@@ -1,0 +1,78 @@
+internal import Synchronization
+
+/// The node-wide memory budget for requests in flight (`queued.max.request.bytes`). Safe to use from any thread.
+///
+/// A request is charged for the lifetime of its `Exchange`, including waits for replication or for records, because its
+/// bytes stay in memory that long. At the limit the node stops reading from clients. Their connections queue up and
+/// resume one at a time as memory becomes available. Usage can exceed the limit by the size of one read, and by the
+/// first read of a new connection.
+///
+/// Connections from other nodes are always read, because their requests let client requests complete. This prevents
+/// deadlock: client requests wait for coordinators, transaction markers, followers and controllers; coordinators and
+/// markers wait for followers; and followers wait for nothing. A request that waits for other clients has a timeout.
+/// Regardless of the limit, each connection from a node may hold `ClientConnection.inFlightBytesMax` plus one request.
+package final class RequestBudget: Sendable {
+    /// The limit in bytes if `queued.max.request.bytes` is -1.
+    static let standard = 256 << 20
+
+    private struct State {
+        var used = 0
+        /// The callbacks of the waiting connections, oldest first. Entries before `head` are removed when the queue
+        /// drains.
+        var line: [(@Sendable () -> Void)?] = []
+        var head = 0
+
+        /// Dequeues the callback of the oldest waiting connection.
+        mutating func next() -> (@Sendable () -> Void)? {
+            guard head < line.count else { return nil }
+            let resume = line[head]
+            line[head] = nil
+            head += 1
+            if head == line.count {
+                line.removeAll(keepingCapacity: true)
+                head = 0
+            }
+            return resume
+        }
+    }
+
+    package let limit: Int
+    private let state = Mutex(State())
+
+    init(limit: Int) {
+        precondition(limit > 0, "a limit of nothing would stop the node")
+        self.limit = limit
+    }
+
+    /// The total size in bytes of the requests in flight.
+    package var used: Int { state.withLock { $0.used } }
+
+    package var isFull: Bool { used >= limit }
+
+    package func take(_ count: Int) { state.withLock { $0.used += count } }
+
+    /// Releases `count` bytes and resumes the next waiting connection if usage is below the limit.
+    package func give(_ count: Int) {
+        state.withLock { state in
+            precondition(state.used >= count, "no more is given back than was taken")
+            state.used -= count
+        }
+        letNextIn()
+    }
+
+    /// Resumes the next waiting connection if usage is below the limit. A resumed connection calls this after its read.
+    package func letNextIn() {
+        let resume = state.withLock { $0.used < limit ? $0.next() : nil }
+        resume?()
+    }
+
+    /// Queues `resume`, which is called once, on any thread, when memory is available. Returns false, without queuing,
+    /// if memory is available now.
+    package func standInLine(_ resume: @escaping @Sendable () -> Void) -> Bool {
+        state.withLock { state in
+            guard state.used >= limit else { return false }
+            state.line.append(resume)
+            return true
+        }
+    }
+}

@@ -1,0 +1,142 @@
+internal import Synchronization
+package import Wire
+
+/// The node-wide memory budget for responses that clients have not read yet. Safe to use from any thread.
+///
+/// As usage grows, the node takes these steps (decision 0074):
+/// 1. From `copyLimit`, fetches send all records from their files instead of copying small runs.
+/// 2. From `limit`, a connection with unread responses starts no requests, and large responses to read-only
+///    requests wait. Small responses and fetch responses never wait, so producers, consumers and followers proceed.
+/// 3. While a response waits, or from `evictionLimit`, connections that do not read their responses are closed.
+/// 4. A large response that cannot wait and would exceed `hardLimit` closes its connection.
+package final class ResponseBudget: Sendable {
+    /// The default of `limit`.
+    static let standardLimit = 128 << 20
+    /// The default of `responseMax`. A larger `socket.request.max.bytes` raises it.
+    static let standardResponseMax = 100 << 20
+    /// The size above which a response reserves memory before it is encoded. Also the amount of unread responses
+    /// from which a connection is charged.
+    package static let smallMax = 64 << 10
+    /// The total size of the requests that may wait for memory.
+    static let waitingBytesMax = 32 << 20
+    /// The size that each waiting request counts as at least.
+    static let waitingBytesMin = 4 << 10
+
+    private struct Waiter {
+        let size: Int
+        let requestBytes: Int
+        let resume: @Sendable (ResponseReservation) -> Void
+    }
+
+    private struct Waiters {
+        /// Sorted so that the smallest response is last, and the oldest among equal ones.
+        var list: [Waiter] = []
+        var requestBytes = 0
+    }
+
+    /// The size in bytes of the largest response. Records in fetch responses are limited by `fetch.max.bytes` instead.
+    package let responseMax: Int
+    let limit: Int
+    package let copyLimit: Int
+    let evictionLimit: Int
+    let hardLimit: Int
+    private let usedBytes = Atomic<Int>(0)
+    private let waiters = Mutex(Waiters())
+
+    init(limit: Int = standardLimit, responseMax: Int = standardResponseMax) {
+        self.limit = limit
+        self.responseMax = responseMax
+        copyLimit = limit / 4
+        evictionLimit = limit + limit / 2
+        // One response may overshoot `limit`. The rest is for responses that cannot wait.
+        hardLimit = limit + responseMax + limit / 4
+    }
+
+    /// The number of bytes that are reserved.
+    package var used: Int { usedBytes.load(ordering: .relaxed) }
+
+    /// The number of requests that are waiting for memory.
+    package var waitingCount: Int { waiters.withLock { $0.list.count } }
+
+    package var isFull: Bool { used >= limit }
+
+    /// Whether connections that do not read their responses must be closed.
+    package var mustEvict: Bool { used >= evictionLimit || waitingCount > 0 }
+
+    /// Accounts for memory that is already allocated.
+    package func charge(_ size: Int) -> ResponseReservation {
+        usedBytes.add(size, ordering: .relaxed)
+        return ResponseReservation(size, of: self)
+    }
+
+    /// Reserves memory for a response that is not encoded yet. Returns nil if the budget does not allow it.
+    package func reserve(_ size: Int, canWait: Bool) -> ResponseReservation? {
+        waiters.withLock { _ in
+            (canWait ? used < limit : used + size <= hardLimit) ? charge(size) : nil
+        }
+    }
+
+    /// Calls `resume` once, on any thread, when `size` bytes are reserved. Smaller responses go first.
+    ///
+    /// - Returns: False, without calling `resume`, if `waitingBytesMax` would be exceeded.
+    package func wait(
+        for size: Int, requestBytes: Int,
+        resume: @escaping @Sendable (ResponseReservation) -> Void
+    ) -> Bool {
+        let counted = max(requestBytes, Self.waitingBytesMin)
+        let isQueued = waiters.withLock { waiters in
+            guard waiters.requestBytes + counted <= Self.waitingBytesMax else { return false }
+            waiters.requestBytes += counted
+            let position = waiters.list.firstIndex { $0.size <= size } ?? waiters.list.count
+            waiters.list.insert(
+                Waiter(size: size, requestBytes: counted, resume: resume), at: position)
+            return true
+        }
+        resumeWaiters()
+        return isQueued
+    }
+
+    fileprivate func release(_ size: Int) {
+        usedBytes.subtract(size, ordering: .relaxed)
+        resumeWaiters()
+    }
+
+    private func resumeWaiters() {
+        while let (waiter, reservation) = nextWaiter() { waiter.resume(reservation) }
+    }
+
+    private func nextWaiter() -> (Waiter, ResponseReservation)? {
+        waiters.withLock { waiters in
+            guard used < limit, let waiter = waiters.list.popLast() else { return nil }
+            waiters.requestBytes -= waiter.requestBytes
+            return (waiter, charge(waiter.size))
+        }
+    }
+}
+
+/// A share of the `ResponseBudget`. The memory returns to the budget when this object is released.
+package final class ResponseReservation: Sendable {
+    let size: Int
+    private let budget: ResponseBudget
+
+    fileprivate init(_ size: Int, of budget: ResponseBudget) {
+        self.size = size
+        self.budget = budget
+    }
+
+    deinit { budget.release(size) }
+}
+
+extension ApiKey {
+    /// Whether the broker may drop a response of this API and run the request again when memory is available.
+    /// That holds for read-only APIs that nodes do not send to each other.
+    package var canWaitForResponseMemory: Bool { Self.repeatable.contains(self) }
+
+    private static let repeatable: Set<ApiKey> = [
+        .metadata, .describeTopicPartitions, .describeConfigs, .listConfigResources,
+        .describeLogDirs, .describeProducers, .describeAcls, .describeClientQuotas,
+        .describeUserScramCredentials, .describeDelegationToken, .listGroups, .describeGroups,
+        .consumerGroupDescribe, .shareGroupDescribe, .streamsGroupDescribe, .offsetFetch,
+        .describeShareGroupOffsets, .listTransactions, .describeTransactions,
+    ]
+}

@@ -1,0 +1,58 @@
+internal import Bytes
+package import Ports
+
+/// An estimate of the memory that the responses in one connection's send queue hold.
+///
+/// The estimate differs from the number of unsent bytes. Records that are sent from files hold no memory, a small
+/// response holds a whole buffer, and a partly sent response holds all of its memory.
+package struct UnreadResponses {
+    /// The memory of a response in addition to its bytes: unused buffer capacity and object headers.
+    static let responseOverhead = 512
+    /// The memory of each piece of a response in the send queue.
+    static let pieceOverhead = 128
+
+    /// Groups of consecutive responses, oldest first, with the stream position at which each group ends.
+    private var older: [(end: Int, memory: Int)] = []
+    /// The memory of the responses after the last group.
+    private var newestMemory = 0
+    /// The number of bytes that were ever queued.
+    package private(set) var queuedBytes = 0
+    /// The estimate in bytes.
+    package private(set) var memory = 0
+
+    package init() {}
+
+    /// The memory that `pieces` hold.
+    package static func memory(of pieces: [OutgoingPiece]) -> Int {
+        var total = responseOverhead + pieces.count * pieceOverhead
+        var index = 0
+        while index < pieces.count {
+            if case .bytes(let bytes) = pieces[index] { total += bytes.count }
+            index += 1
+        }
+        return total
+    }
+
+    /// Records responses that take `bytes` on the wire and hold `memory`.
+    package mutating func add(bytes: Int, memory added: Int) {
+        queuedBytes += bytes
+        memory += added
+        newestMemory += added
+        guard newestMemory >= ResponseBudget.smallMax else { return }
+        older.append((queuedBytes, newestMemory))
+        newestMemory = 0
+    }
+
+    /// Forgets the responses that have left, given that `unsent` bytes remain in the send queue.
+    package mutating func update(unsent: Int) {
+        if unsent == 0 {
+            if memory != newestMemory { older = [] }
+            memory = 0
+            newestMemory = 0
+        } else if memory != newestMemory {
+            let sent = older.prefix { $0.end <= queuedBytes - unsent }
+            memory -= sent.reduce(0) { $0 + $1.memory }
+            older.removeFirst(sent.count)
+        }
+    }
+}

@@ -1,0 +1,18 @@
+/// Why a broker rejected a connection: the `reason` label of `martlet_connections_refused_total`.
+package enum ConnectionRejection: String, CaseIterable, Sendable {
+    case connectionLimit = "connection_limit"
+    case creationRate = "connection_creation_rate"
+    case descriptors = "file_descriptors"
+    case tlsHandshake = "tls_handshake"
+
+    /// The cause for the log.
+    package var cause: String {
+        switch self {
+        case .connectionLimit: "max.connections or max.connections.per.ip"
+        case .creationRate: "connection_creation_rate"
+        case .descriptors:
+            "Most file descriptors are in use. Raise the limit (ulimit -n) or set max.connections.per.ip."
+        case .tlsHandshake: "The TLS handshake failed."
+        }
+    }
+}

@@ -1,0 +1,23 @@
+/// The limits on the cost of a request, as the metric `martlet_request_limit_reached_total` labels them.
+package enum RequestLimit: String, CaseIterable, Sendable {
+    /// The request had too many entries. See `RequestEntries`.
+    case entries = "request_entries"
+    /// The request repeated an entry more than `RequestEntries.repeatsMax` times.
+    case repeats = "repeated_entries"
+    /// The response exceeded `ResponseBudget.responseMax`.
+    case responseSize = "response_size"
+    /// The response had to wait for response memory.
+    case responseWait = "response_wait"
+    /// The response could not get response memory.
+    case responseMemory = "response_memory"
+    /// The client did not read its responses while response memory was exhausted.
+    case slowReader = "slow_reader"
+    /// A fetch sent small record runs from their files instead of copying them.
+    case fetchCopy = "fetch_copy"
+    /// A fetch session exceeded a limit of `FetchSessionLimits`.
+    case fetchSession = "fetch_session"
+    /// Work moved to a later turn of the event loop because of `TurnScheduler.sliceMax`.
+    case turnTime = "turn_time"
+    /// Appends moved to a later turn of the event loop because of `AppendAllowance.workMax`.
+    case appendWork = "append_work"
+}

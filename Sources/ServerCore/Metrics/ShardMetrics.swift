@@ -1,0 +1,152 @@
+package import Model
+package import Records
+package import Telemetry
+
+/// The metrics of one shard. Only the shard's loop updates them.
+package final class ShardMetrics {
+    package let network: NetworkMetrics
+    private let registry: Metrics
+    private var topics: [Identifier: TopicCounters] = [:]
+    private let replicationIn: Counter
+    private let replicationOut: Counter
+    private let shrinks: Counter
+    private let expands: Counter
+    private let failedChanges: Counter
+    private let flushTime: Histogram
+    private let flushed: Histogram
+    private let expiredProduces: Counter
+    private let expiredFetches: (consumers: Counter, followers: Counter)
+    private let invalidMagic: Counter
+    private let invalidCRC: Counter
+    private let invalidOffset: Counter
+    package let sessions: Gauge
+    package let sessionPartitions: Gauge
+    package let fetchPartitionsRead: Counter
+    package let descriptorRefusals: Counter
+
+    /// The most topics with metrics of their own. Further topics share the label `other`, which bounds memory use.
+    static let topicsMax = 10_000
+
+    /// One topic's counters. This is a class so that a lookup retains only one reference.
+    private final class TopicCounters {
+        let messagesIn: Counter
+        let bytesIn: Counter
+        let bytesOut: Counter
+        let produceRequests: Counter
+        let fetchRequests: Counter
+        let failedProduce: Counter
+        let failedFetch: Counter
+
+        private let cells: [(metric: MetricDefinition, cell: Counter)]
+
+        init(_ registry: Metrics, _ name: String) {
+            var cells: [(metric: MetricDefinition, cell: Counter)] = []
+            func counter(_ metric: MetricDefinition) -> Counter {
+                let cell = registry.counter(metric, name)
+                cells.append((metric, cell))
+                return cell
+            }
+            messagesIn = counter(Catalogue.messagesIn)
+            bytesIn = counter(Catalogue.bytesIn)
+            bytesOut = counter(Catalogue.bytesOut)
+            produceRequests = counter(Catalogue.produceRequests)
+            fetchRequests = counter(Catalogue.fetchRequests)
+            failedProduce = counter(Catalogue.failedProduceRequests)
+            failedFetch = counter(Catalogue.failedFetchRequests)
+            self.cells = cells
+        }
+
+        func remove(from registry: Metrics, _ name: String) {
+            for (metric, cell) in cells { registry.remove(cell, of: metric, name) }
+        }
+    }
+
+    init(registry: Metrics, shard: Int) {
+        self.registry = registry
+        network = NetworkMetrics(registry: registry)
+        replicationIn = registry.counter(Catalogue.replicationBytesIn)
+        replicationOut = registry.counter(Catalogue.replicationBytesOut)
+        shrinks = registry.counter(Catalogue.isrShrinks)
+        expands = registry.counter(Catalogue.isrExpands)
+        failedChanges = registry.counter(Catalogue.failedISRUpdates)
+        flushTime = registry.histogram(Catalogue.flushes)
+        flushed = registry.histogram(Catalogue.flushedFiles)
+        expiredProduces = registry.counter(Catalogue.delayedProduceExpires)
+        expiredFetches = (
+            registry.counter(Catalogue.delayedFetchExpires, "consumer"),
+            registry.counter(Catalogue.delayedFetchExpires, "follower")
+        )
+        invalidMagic = registry.counter(Catalogue.invalidMagic)
+        invalidCRC = registry.counter(Catalogue.invalidCRC)
+        invalidOffset = registry.counter(Catalogue.invalidOffsetOrSequence)
+        sessions = registry.gauge(Catalogue.fetchSessions)
+        sessionPartitions = registry.gauge(Catalogue.fetchSessionPartitions)
+        fetchPartitionsRead = registry.counter(Catalogue.fetchPartitionsRead)
+        descriptorRefusals = registry.counter(Catalogue.descriptorRefusals)
+    }
+
+    private func counters(of topic: Identifier) -> TopicCounters {
+        if let known = topics[topic] { return known }
+        let name = topics.count < Self.topicsMax ? topic : "other"
+        if let known = topics[name] { return known }
+        let made = TopicCounters(registry, name.text)
+        topics[name] = made
+        return made
+    }
+
+    /// Removes the metrics of a topic that was deleted or recreated.
+    package func topicDeleted(_ topic: Identifier) {
+        topics.removeValue(forKey: topic)?.remove(from: registry, topic.text)
+    }
+
+    package func appended(topic: Identifier, bytes: Int, records: Int) {
+        let counters = counters(of: topic)
+        counters.messagesIn.add(Int64(records))
+        counters.bytesIn.add(Int64(bytes))
+        counters.produceRequests.add()
+    }
+
+    package func produceFailed(topic: Identifier) {
+        let counters = counters(of: topic)
+        counters.produceRequests.add()
+        counters.failedProduce.add()
+    }
+
+    package func produceExpired() { expiredProduces.add() }
+
+    package func fetchFailed(topic: Identifier) { counters(of: topic).failedFetch.add() }
+
+    package func fetchExpired(isFollower: Bool) {
+        (isFollower ? expiredFetches.followers : expiredFetches.consumers).add()
+    }
+
+    package func read(topic: Identifier, bytes: Int, partitions: Int, isFollower: Bool) {
+        if isFollower {
+            replicationOut.add(Int64(bytes))
+        } else {
+            let counters = counters(of: topic)
+            counters.bytesOut.add(Int64(bytes))
+            counters.fetchRequests.add(Int64(partitions))
+        }
+    }
+
+    package func replicatedIn(bytes: Int) { replicationIn.add(Int64(bytes)) }
+
+    package func isrChangeProposed(isShrink: Bool) { (isShrink ? shrinks : expands).add() }
+
+    package func rejected(_ cause: BatchRejection) {
+        switch cause {
+        case .malformed(.unsupportedMagic): invalidMagic.add()
+        case .malformed(.crcMismatch): invalidCRC.add()
+        case .baseOffsetNotZero, .inconsistentCount, .incompleteProducer: invalidOffset.add()
+        default: break
+        }
+    }
+
+    func isrChangeFailed() { failedChanges.add() }
+
+    package func synced(files: Int, took: Duration, at now: Instant) {
+        flushTime.record(took, at: now)
+        flushed.record(Int64(files), at: now)
+    }
+}

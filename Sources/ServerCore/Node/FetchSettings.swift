@@ -1,0 +1,33 @@
+internal import Configuration
+package import Model
+
+/// The node settings that every fetch needs. They are cached because a setting lookup costs more than a partition
+/// lookup.
+package struct FetchSettings: Sendable {
+    /// The longest time that a follower's fetch waits at the leader.
+    package let waitMax: Duration
+    /// The timeout of a replica fetcher's requests.
+    package let socketTimeout: Duration
+    /// The socket receive buffer size of a replica fetcher, or -1 for the OS default.
+    package let receiveBufferBytes: Int
+    /// The byte limits of a follower's fetch, per partition and per response.
+    package let partitionMaxBytes: Int32
+    package let responseMaxBytes: Int32
+    /// The longest time that a session skips idle partitions: a sixth of `replica.lag.time.max.ms`. The leader
+    /// refreshes a follower's last caught-up time only when a fetch reads the partition.
+    package let restMax: Duration
+    /// This broker's rack, and whether consumers are redirected to replicas in their own rack (KIP-392).
+    package let rack: Identifier?
+    package let sendsConsumersNear: Bool
+
+    init(_ configuration: NodeConfiguration) {
+        waitMax = configuration.replicaFetchWaitMax
+        socketTimeout = configuration.replicaSocketTimeout
+        receiveBufferBytes = configuration.replicaSocketReceiveBufferBytes
+        partitionMaxBytes = Int32(clamping: configuration.replicaFetchMaxBytes)
+        responseMaxBytes = Int32(clamping: configuration.replicaFetchResponseMaxBytes)
+        restMax = configuration.replicaLagTimeMax / 6
+        rack = configuration.rack
+        sendsConsumersNear = configuration.sendsConsumersNear
+    }
+}

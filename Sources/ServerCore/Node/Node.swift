@@ -1,0 +1,238 @@
+public import Configuration
+package import Model
+public import Ports
+package import Replication
+package import Synchronization
+public import Telemetry
+
+/// The state that all components of a running node share. It is immutable or synchronized, so any loop can use it.
+public final class Node: Sendable {
+    public let configuration: NodeConfiguration
+    public let world: World
+    public let clusterID: String
+    public let logging: Logging
+    public let log: Log
+    public let metrics: Metrics
+    package let facts: @Sendable () -> ProcessFacts?
+    package let security: NodeSecurity
+    /// The lease that allows this broker to serve requests as a partition leader.
+    package let lease = Lease()
+    package let health: NodeHealth
+    package let disconnectedLeaders = DisconnectedLeaders()
+    package let fetching: FetchSettings
+    /// The most fetch sessions across all loops.
+    package let fetchSessionSlots: Int
+    package let shareSessions: ShareSessionKeeper
+    /// The connection counts and limits for clients, and for nodes that use the same listener.
+    package let connections: ConnectionLimit
+    /// The limit of open file descriptors at startup.
+    package let descriptorLimit: Int
+    /// The ports that the listeners have bound, by listener name. Written only during startup.
+    package let boundPorts = Mutex<[String: UInt16]>([:])
+    /// The memory budget for received client requests.
+    package let requestBudget: RequestBudget
+    /// A budget of the same size for requests that are still being received.
+    package let arrivalBudget: RequestBudget
+    /// The budget for large incomplete frames on controller listeners.
+    package let controllerArrivalBudget: RequestBudget
+    /// The memory of unread responses on broker listeners.
+    package let responseBudget: ResponseBudget
+    /// A separate budget for controller listeners, which the clients of a broker cannot exhaust.
+    package let controllerResponseBudget: ResponseBudget
+    /// Held by the background thread that decompresses a large batch, so that only one is in memory at a time.
+    package let largeDecompression = Mutex(())
+    /// The replication throttles for sending as a leader and for fetching as a follower.
+    package let leaderQuota = ReplicationQuota()
+    package let followerQuota = ReplicationQuota()
+    /// The clients' usage of their quotas.
+    package let clientQuotas = ClientQuotas()
+    /// The keys for delegation tokens, or nil if tokens are disabled.
+    package let tokenKeys: TokenKeys?
+    /// The authentication settings for inbound connections and for this node's outbound connections.
+    package let logins: NodeLogins
+    /// `log.cleaner.io.max.bytes.per.second` and `log.scrub.io.max.bytes.per.second`.
+    package let cleaningRate = WorkRate()
+    package let cleaningMemory = CleaningMemory()
+    package let scrubbingRate = WorkRate()
+    /// The thread pool for slow coordinator work.
+    package let coordinatorWork: CoordinatorWork
+    private let open = Atomic<Bool>(false)
+    private let loading = Atomic<Int>(0)
+    private let life = Atomic<Int>(Life.starting.rawValue)
+
+    /// The broker's state as Kafka numbers it in `BrokerState`.
+    package enum Life: Int, Sendable {
+        case notRunning = 0
+        case starting = 1
+        case recovery = 2
+        case running = 3
+        case pendingControlledShutdown = 6
+        case shuttingDown = 7
+    }
+
+    package init(
+        configuration: NodeConfiguration, world: World, clusterID: String, logging: Logging,
+        metrics: Metrics, security: NodeSecurity,
+        facts: @escaping @Sendable () -> ProcessFacts? = { nil }
+    ) {
+        self.facts = facts
+        self.security = security
+        self.configuration = configuration
+        self.world = world
+        self.clusterID = clusterID
+        self.logging = logging
+        self.metrics = metrics
+        log = logging.log("broker")
+        health = NodeHealth(dataLoopCount: world.dataLoops.count)
+        logins = NodeLogins(configuration, world, log)
+        coordinatorWork = CoordinatorWork(
+            threads: configuration.settings.int("group.coordinator.background.threads"))
+        connections = ConnectionLimit(
+            configuration.settings,
+            addresses: Self.overrideAddresses(configuration.settings, world.transport, log))
+        descriptorLimit = facts().map { Int(clamping: $0.openFilesMax) } ?? .max
+        let bytesMax = configuration.settings.int("queued.max.request.bytes")
+        requestBudget = RequestBudget(
+            limit: bytesMax > 0
+                ? bytesMax : max(RequestBudget.standard, configuration.requestMaxBytes))
+        arrivalBudget = RequestBudget(limit: requestBudget.limit)
+        controllerArrivalBudget = RequestBudget(limit: requestBudget.limit / 2)
+        let responseMax = max(ResponseBudget.standardResponseMax, configuration.requestMaxBytes)
+        responseBudget = ResponseBudget(responseMax: responseMax)
+        controllerResponseBudget = ResponseBudget(
+            limit: ResponseBudget.standardLimit / 4, responseMax: responseMax)
+        tokenKeys = configuration.settings.tokenSecret.map(TokenKeys.init)
+        fetching = FetchSettings(configuration)
+        fetchSessionSlots = configuration.settings.int("max.incremental.fetch.session.cache.slots")
+        shareSessions = ShareSessionKeeper(
+            countMax: configuration.settings.int("group.share.max.share.sessions"))
+    }
+
+    /// The configuration with each advertised port 0 replaced by the bound port.
+    package var boundConfiguration: NodeConfiguration {
+        configuration.advertising(boundPorts: boundPorts.withLock { $0 })
+    }
+
+    package var state: Life {
+        get { Life(rawValue: life.load(ordering: .acquiring)) ?? .notRunning }
+        set { life.store(newValue.rawValue, ordering: .releasing) }
+    }
+
+    /// True if the node can serve requests. A broker opens, and accepts clients, once it has replayed its own
+    /// registration. A controller-only node is open while the quorum has a leader.
+    package var isOpen: Bool {
+        get { open.load(ordering: .acquiring) }
+        set { open.store(newValue, ordering: .releasing) }
+    }
+
+    /// The number of logs that remain to be opened at startup, or `Int.max` until they have been counted.
+    package var logsLeft: Int {
+        get { loading.load(ordering: .acquiring) }
+        set { loading.store(newValue, ordering: .releasing) }
+    }
+
+    /// Returns the index of the shard that owns a partition. The mapping is fixed for the lifetime of the process.
+    package func shardIndex(of key: PartitionKey) -> Int {
+        // Topic IDs are random, so topics spread evenly. A topic's partitions are assigned round-robin.
+        let spread = key.topicID.uuid.low &+ UInt64(UInt32(bitPattern: key.partition))
+        return Int(spread % UInt64(world.dataLoops.count))
+    }
+}
+
+/// The total and per-address connection limits (`max.connections`, KIP-402). Safe to use from any loop.
+package final class ConnectionLimit: Sendable {
+    private let limits: Mutex<ConnectionLimits>
+    private let addresses: [String: [String]]
+    private let counts = Mutex<(all: Int, byAddress: [String: Int])>((0, [:]))
+
+    /// - Parameter addresses: The addresses of the hosts in `max.connections.per.ip.overrides`, resolved at startup.
+    init(_ settings: BrokerSettings, addresses: [String: [String]] = [:]) {
+        self.addresses = addresses
+        limits = Mutex(ConnectionLimits(settings, addresses: addresses))
+    }
+
+    /// Applies dynamic configs to new connections. Open connections stay open.
+    func settingsChanged(_ settings: BrokerSettings) {
+        limits.withLock { $0 = ConnectionLimits(settings, addresses: addresses) }
+    }
+
+    /// Counts a new connection and returns true, or returns false if it would exceed a limit.
+    package func admit(_ address: String) -> Bool {
+        let (max, ownMax) = limits.withLock { ($0.total, $0.limit(of: address)) }
+        return counts.withLock { counts in
+            let own = counts.byAddress[address, default: 0]
+            guard counts.all < max, own < ownMax else { return false }
+            counts.all += 1
+            counts.byAddress[address] = own + 1
+            return true
+        }
+    }
+
+    /// Removes an admitted connection from the counts after it has closed.
+    package func release(_ address: String) {
+        counts.withLock { counts in
+            counts.all -= 1
+            let left = counts.byAddress[address, default: 1] - 1
+            counts.byAddress[address] = left == 0 ? nil : left
+        }
+    }
+}
+
+/// The expiry time of this broker's `LeadershipLease`, readable from any loop.
+package final class Lease: Sendable {
+    private let expiry = Atomic<Int64>(0)
+    private let renewalDeadline = Atomic<Int64>(0)
+
+    package func set(_ lease: LeadershipLease) {
+        expiry.store(lease.expiry.nanoseconds, ordering: .releasing)
+        renewalDeadline.store(lease.renewalDeadline.nanoseconds, ordering: .releasing)
+    }
+
+    /// True if the lease is held, or if the controller responds slowly and its next response is not overdue. This
+    /// grants nothing; it distinguishes a slow controller from a lost one.
+    package func isRenewing(at now: Instant) -> Bool {
+        isHeld(at: now) || now.nanoseconds < renewalDeadline.load(ordering: .acquiring)
+    }
+
+    package func isHeld(at now: Instant) -> Bool { now.nanoseconds < expiry.load(ordering: .acquiring) }
+}
+
+extension Node {
+    /// Resolves `max.connections.per.ip.overrides` to addresses in the format of `Connection.peer`.
+    static func overrideAddresses(
+        _ settings: BrokerSettings, _ transport: any Transport, _ log: Log
+    ) -> [String: [String]] {
+        var addresses: [String: [String]] = [:]
+        for host in ConnectionLimits(settings).overrides.keys.sorted() {
+            do throws(NetworkError) {
+                addresses[host] = try transport.addresses(of: host)
+            } catch {
+                log.warn(
+                    "configuration",
+                    [
+                        "warning": "max.connections.per.ip.overrides: Ignoring \(host), which does "
+                            + "not resolve (\(error.reason)). Correct the name and restart."
+                    ])
+            }
+        }
+        return addresses
+    }
+}
+
+extension Node {
+    /// For connections to other brokers.
+    package var securityAmongBrokers: PeerSecurity {
+        peerSecurity(by: configuration.interBrokerListener)
+    }
+
+    /// For connections to controllers.
+    package var securityToControllers: PeerSecurity {
+        peerSecurity(by: configuration.controllerListenerNames.first ?? "")
+    }
+
+    private func peerSecurity(by listener: String) -> PeerSecurity {
+        PeerSecurity(
+            tls: security.tls(of: listener), login: logins.own(on: listener), log: log,
+            clusterID: clusterID)
+    }
+}

@@ -1,0 +1,56 @@
+package import Model
+internal import Synchronization
+
+/// The conditions that `/ready` and `/live` report besides the broker state. Usable from any thread.
+package final class NodeHealth: Sendable {
+    /// How long an event loop may be blocked before the node is not ready.
+    static let readyLoopDelayMax = Duration.seconds(10)
+    /// How long an event loop may be blocked before the node is not live. It exceeds a typical storage failover,
+    /// which a restart would only prolong.
+    static let liveLoopDelayMax = Duration.seconds(300)
+
+    private struct State {
+        var stalledDirectories: [String] = []
+        var metadataLoopRan: Instant?
+        var dataLoopsRan: [Instant?]
+    }
+
+    private let state: Mutex<State>
+
+    init(dataLoopCount: Int) {
+        state = Mutex(State(dataLoopsRan: Array(repeating: nil, count: dataLoopCount)))
+    }
+
+    /// The paths of the directories with an overdue sync.
+    package var stalledDirectories: [String] {
+        get { state.withLock { $0.stalledDirectories } }
+        set { state.withLock { $0.stalledDirectories = newValue } }
+    }
+
+    /// Called once a second by the metadata loop.
+    package func metadataLoopRan(at now: Instant) { state.withLock { $0.metadataLoopRan = now } }
+
+    /// Called once a second by each data loop.
+    package func dataLoopRan(_ index: Int, at now: Instant) {
+        state.withLock { $0.dataLoopsRan[index] = now }
+    }
+
+    /// Returns why the node cannot serve at the moment, or nil.
+    package func readinessProblem(at now: Instant) -> String? {
+        guard let path = stalledDirectories.first else {
+            return blockedLoop(longerThan: Self.readyLoopDelayMax, at: now)
+        }
+        return "the disk of \(path) is stalled: a sync exceeds log.flush.stall.ms"
+    }
+
+    /// Returns why the node needs a restart, or nil.
+    package func livenessProblem(at now: Instant) -> String? {
+        blockedLoop(longerThan: Self.liveLoopDelayMax, at: now)
+    }
+
+    private func blockedLoop(longerThan limit: Duration, at now: Instant) -> String? {
+        let runs = state.withLock { $0.dataLoopsRan + [$0.metadataLoopRan] }
+        guard let oldest = runs.compactMap({ $0 }).min(), now - oldest > limit else { return nil }
+        return "an event loop has been blocked for \((now - oldest).components.seconds) s"
+    }
+}

@@ -1,0 +1,35 @@
+internal import Model
+
+/// The timeouts of the connections to one peer, which double after each expiry so that a slow peer is reached in the
+/// end. A response within the original timeout resets them.
+package struct PeerBackoff: Equatable {
+    /// How long the peer's kernel may leave data or keep-alive probes unacknowledged. Closing the connection then
+    /// avoids waiting for ever rarer retransmissions after a partition heals.
+    static let silenceLimit = Duration.seconds(5)
+    /// The limit for doubled timeouts.
+    static let timeoutMax = Duration.seconds(60)
+
+    private var requestTimeouts = 0
+    private var silenceTimeouts = 0
+
+    package init() {}
+
+    /// The timeout for a request whose caller asked for `requested`.
+    func timeout(_ requested: Duration) -> Duration {
+        requested.doubled(requestTimeouts, upTo: max(requested, Self.timeoutMax))
+    }
+
+    /// The silence limit for the next connection. One expiry is usually a partition, so it does not raise the limit.
+    var silenceLimit: Duration {
+        Self.silenceLimit.doubled(max(silenceTimeouts - 1, 0), upTo: Self.timeoutMax)
+    }
+
+    mutating func requestTimedOut() { requestTimeouts += 1 }
+
+    mutating func connectionTimedOut() { silenceTimeouts += 1 }
+
+    mutating func responseReceived(after latency: Duration, requested: Duration) {
+        if latency <= requested { requestTimeouts = 0 }
+        if latency <= Self.silenceLimit { silenceTimeouts = 0 }
+    }
+}

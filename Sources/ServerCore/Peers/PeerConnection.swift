@@ -1,0 +1,462 @@
+package import Bytes
+package import Model
+package import Ports
+internal import SASL
+package import Wire
+internal import WireMessages
+
+/// A client connection from this node to one other node. It connects on first use and reconnects on the next request
+/// after a failure. Confined to one event loop.
+///
+/// Every connection starts with an ApiVersions request, because the peer may run a different build or may have been
+/// upgraded since the last connection. Requests wait for the response and use the newest version that both sides
+/// support.
+///
+/// If the listener requires SASL, the connection then authenticates, and re-authenticates before the session expires.
+/// Requests are queued in the meantime.
+///
+/// Responses arrive in request order. When the connection closes, every request in flight fails with `.disconnected`.
+/// The peer may have processed such a request, so callers retry only idempotent requests.
+///
+/// Connection setup (DNS, TCP, TLS, ApiVersions, SASL) is independent of request timeouts: a request that times out
+/// before it was sent fails alone, and its retry finds the setup further along. While the peer has not responded, a
+/// second, short-lived attempt runs beside the first, so that a healed partition or a new address is noticed within
+/// about a second. The timeout of a sent request counts only time in which no bytes arrive, and backs off
+/// (`PeerBackoff`).
+package final class PeerConnection {
+    /// The maximum number of requests that are queued or in flight.
+    static let inFlightMax = 1_000
+    /// The limit for the whole setup of a connection.
+    static let setupMax = Duration.seconds(60)
+    /// The limit for DNS, TCP and TLS within the setup.
+    static let connectMax = Duration.seconds(30)
+    /// How often a setup is checked. A second attempt starts at the first check.
+    static let setupCheckInterval = Duration.seconds(1)
+    /// How long a second attempt runs before another replaces it.
+    static let secondAttemptMax = Duration.seconds(2)
+    /// The limit for a request whose response keeps arriving.
+    package static let transferMax = Duration.seconds(600)
+
+    package let host: String
+    package let port: UInt16
+    private let loop: any Loop
+    private let transport: any Transport
+    private let clientID: Identifier
+    private let security: PeerSecurity
+    private let options: SocketOptions
+    package var backoff = PeerBackoff()
+    /// Called when an established connection, or an attempt, ends.
+    package var disconnected: ((CloseReason) -> Void)?
+    /// Called with the peer's API versions when a connection's setup completes.
+    package var negotiated: ((PeerVersions) -> Void)?
+
+    private enum State {
+        case idle
+        case connecting(any Connection)
+        /// An ApiVersions request of `version` is in flight.
+        case asking(any Connection, correlationID: Int32, version: Int16)
+        case loggingIn(any Connection, PeerVersions, ClientLogin)
+        case open(any Connection, PeerVersions)
+    }
+    /// The time at which the connection must re-authenticate.
+    private var renewalAt = Instant.distantFuture
+    private var state = State.idle
+    private var setupTimer: TimerID?
+    private var secondAttempt: (connection: any Connection, began: Instant, correlationID: Int32)?
+    /// When the latest complete frame arrived.
+    private var lastFrameAt = Instant.zero
+    /// When the ApiVersions request was sent, and how long the response took.
+    private var handshakeSentAt = Instant.zero
+    private var roundTripTime = Duration.zero
+    private var waiting: [InFlight] = []
+    private var nextCorrelationID: Int32 = 0
+
+    private struct InFlight {
+        let correlationID: Int32
+        let key: ApiKey
+        let versions: ClosedRange<Int16>
+        /// The caller's timeout, before backoff.
+        let timeout: Duration
+        var timer: TimerID
+        let encode: (Int16) throws(EncodeError) -> SharedBytes
+        let finish: (Result<SharedBytes, PeerError>, Int16) -> Void
+        /// The API version in which the request was sent, or nil while it is queued.
+        var sentIn: Int16?
+        var sentAt = Instant.zero
+    }
+
+    package init(
+        host: String, port: UInt16, clientID: Identifier, loop: any Loop, transport: any Transport,
+        security: PeerSecurity = .none, frameLimit: Int = 128 << 20, receiveBufferBytes: Int = 0
+    ) {
+        self.host = host
+        self.port = port
+        self.clientID = clientID
+        self.loop = loop
+        self.transport = transport
+        self.security = security
+        options = SocketOptions(
+            framing: .lengthPrefixed(limit: frameLimit), tls: security.tls,
+            receiveBufferBytes: receiveBufferBytes)
+    }
+
+    var isOpen: Bool {
+        if case .open = state { true } else { false }
+    }
+
+    /// Sends `request` in the newest of `versions` that the peer supports. `completion` runs exactly once, on this
+    /// loop.
+    package func send<Request: RequestMessage>(
+        _ request: Request, versions: ClosedRange<Int16>, timeout: Duration,
+        completion: @escaping (Result<Request.Response, PeerError>) -> Void
+    ) {
+        guard waiting.count < Self.inFlightMax else {
+            completion(.failure(.tooManyRequests))
+            return
+        }
+        let correlationID = takeCorrelationID()
+        let timer = loop.arm(at: loop.now + backoff.timeout(timeout)) {
+            self.timedOut(correlationID)
+        }
+        let clientID = clientID
+        waiting.append(
+            InFlight(
+                correlationID: correlationID, key: Request.apiKey, versions: versions,
+                timeout: timeout, timer: timer
+            ) { (version) throws(EncodeError) in
+                try encodeRequest(
+                    request, version: version, correlationID: correlationID, clientID: clientID)
+            } finish: { result, version in
+                completion(result.flatMap { Self.decode($0, version) })
+            })
+        switch state {
+        case .idle:
+            state = .connecting(connect(timeout: Self.connectMax))
+            watchSetup(since: loop.now)
+        case .connecting, .asking, .loggingIn: break
+        case .open(let connection, let offered):
+            if loop.now < renewalAt {
+                sendWaiting(on: connection, offered)
+            } else {
+                watchSetup(since: loop.now)
+                logIn(on: connection, offered)
+            }
+        }
+    }
+
+    private static func decode<Response: ResponseMessage>(
+        _ frame: SharedBytes, _ version: Int16
+    ) -> Result<Response, PeerError> {
+        do throws(DecodeError) {
+            return .success(
+                try decodeResponse(Response.self, version: version, from: frame).message)
+        } catch {
+            return .failure(.undecodable(error))
+        }
+    }
+
+    private func takeCorrelationID() -> Int32 {
+        defer { nextCorrelationID &+= 1 }
+        return nextCorrelationID
+    }
+
+    /// Sends the queued requests. A request that has no supported version or cannot be encoded fails and is removed.
+    private func sendWaiting(on connection: any Connection, _ offered: PeerVersions) {
+        var frames: [OutgoingPiece] = []
+        var refused: [(request: InFlight, error: PeerError)] = []
+        // The requests that were already sent are at the front of the list.
+        var index = (waiting.lastIndex { $0.sentIn != nil } ?? -1) + 1
+        while index < waiting.count {
+            switch Self.frame(of: waiting[index], offered) {
+            case .success(let (frame, version)):
+                waiting[index].sentIn = version
+                waiting[index].sentAt = loop.now
+                frames.append(.bytes(frame))
+                index += 1
+            case .failure(let error):
+                refused.append((waiting.remove(at: index), error))
+            }
+        }
+        if !frames.isEmpty { connection.send(frames) }
+        for (request, error) in refused {
+            loop.disarm(request.timer)
+            request.finish(.failure(error), request.versions.lowerBound)
+        }
+    }
+
+    private static func frame(
+        of request: InFlight, _ offered: PeerVersions
+    ) -> Result<(SharedBytes, Int16), PeerError> {
+        guard let version = offered.best(of: request.versions, for: request.key) else {
+            return .failure(.unsupportedVersion(request.key))
+        }
+        do throws(EncodeError) {
+            return .success((try request.encode(version), version))
+        } catch {
+            return .failure(.unencodable(error))
+        }
+    }
+
+    private func timedOut(_ correlationID: Int32) {
+        guard let index = waiting.firstIndex(where: { $0.correlationID == correlationID }) else {
+            return
+        }
+        let request = waiting[index]
+        guard request.sentIn != nil else {
+            waiting.remove(at: index)
+            return request.finish(.failure(.timedOut), request.versions.lowerBound)
+        }
+        let deadline = min(
+            max(request.sentAt, lastReceiveTime()) + backoff.timeout(request.timeout),
+            request.sentAt + max(request.timeout, Self.transferMax))
+        guard deadline <= loop.now else {
+            waiting[index].timer = loop.arm(at: deadline) { self.timedOut(correlationID) }
+            return
+        }
+        backoff.requestTimedOut()
+        // Responses arrive in order, so a missing one blocks all later ones. Close the connection.
+        abandon(.timedOut)
+    }
+
+    private func lastReceiveTime() -> Instant {
+        max(lastFrameAt, current?.lastReceiveTime() ?? .zero)
+    }
+
+    /// Returns the earliest time for a response to the oldest request in flight, which is one round trip after it was
+    /// sent, and when bytes last arrived after it was sent. Returns nil if no request was sent.
+    package func progress() -> (expectedAt: Instant, receivedAt: Instant?)? {
+        guard let request = waiting.first, request.sentIn != nil else { return nil }
+        let receivedAt = lastReceiveTime()
+        return (request.sentAt + roundTripTime, receivedAt > request.sentAt ? receivedAt : nil)
+    }
+
+    /// Fails all requests. Closes the connection only if a request was sent on it, so that a slow setup continues.
+    package func cancelRequests() {
+        if waiting.first?.sentIn != nil { close() } else { failAll(.timedOut) }
+    }
+
+    // MARK: Setup
+
+    private func connect(timeout: Duration) -> any Connection {
+        var options = options
+        options.connectTimeout = timeout
+        options.silenceLimit = backoff.silenceLimit
+        return transport.connect(host: host, port: port, options: options, on: loop, handler: self)
+    }
+
+    private func watchSetup(since began: Instant) {
+        setupTimer = loop.arm(at: loop.now + Self.setupCheckInterval) { [weak self] in
+            self?.checkSetup(since: began)
+        }
+    }
+
+    private func checkSetup(since began: Instant) {
+        setupTimer = nil
+        guard loop.now - began < Self.setupMax else { return abandon(.timedOut) }
+        watchSetup(since: began)
+        switch state {
+        case .connecting, .asking:
+            if let secondAttempt, loop.now - secondAttempt.began < Self.secondAttemptMax { return }
+            endSecondAttempt()
+            secondAttempt = (connect(timeout: Self.secondAttemptMax), loop.now, takeCorrelationID())
+        case .idle, .loggingIn, .open: break
+        }
+    }
+
+    /// Continues the setup on the second attempt, which received a response before the first.
+    private func adoptSecondAttempt() {
+        guard let attempt = secondAttempt else { return }
+        secondAttempt = nil
+        handshakeSentAt = attempt.began
+        let first = current
+        state = .asking(
+            attempt.connection, correlationID: attempt.correlationID,
+            version: PeerVersions.newestQuestion)
+        first?.close(discarding: true)
+    }
+
+    private func endSecondAttempt() {
+        let attempt = secondAttempt
+        secondAttempt = nil
+        attempt?.connection.close(discarding: true)
+    }
+
+    private func endSetup() {
+        if let setupTimer { loop.disarm(setupTimer) }
+        setupTimer = nil
+        endSecondAttempt()
+    }
+
+    /// Closes the connection and fails all pending requests.
+    package func close() { abandon(.disconnected(.closedLocally)) }
+
+    private func abandon(_ error: PeerError) {
+        endSetup()
+        current?.close(discarding: true)
+        state = .idle
+        failAll(error)
+    }
+
+    private func failAll(_ error: PeerError) {
+        let failed = waiting
+        waiting = []
+        for request in failed {
+            loop.disarm(request.timer)
+            request.finish(.failure(error), request.versions.lowerBound)
+        }
+    }
+
+    private var current: (any Connection)? {
+        switch state {
+        case .idle: nil
+        case .connecting(let own), .asking(let own, _, _), .loggingIn(let own, _, _),
+            .open(let own, _):
+            own
+        }
+    }
+
+    private func owns(_ connection: any Connection) -> Bool { current === connection }
+}
+
+extension PeerConnection: ConnectionHandler {
+    package func connected(_ connection: any Connection) {
+        if let secondAttempt, secondAttempt.connection === connection {
+            let request = PeerVersions.question(
+                PeerVersions.newestQuestion, correlationID: secondAttempt.correlationID,
+                clientID: clientID)
+            return connection.send([.bytes(request)])
+        }
+        guard owns(connection) else { return }
+        ask(connection, PeerVersions.newestQuestion)
+    }
+
+    private func ask(_ connection: any Connection, _ version: Int16) {
+        let correlationID = takeCorrelationID()
+        state = .asking(connection, correlationID: correlationID, version: version)
+        handshakeSentAt = loop.now
+        connection.send([
+            .bytes(
+                PeerVersions.question(
+                    version, correlationID: correlationID, clientID: clientID))
+        ])
+    }
+
+    package func received(_ frames: [SharedBytes], on connection: any Connection) {
+        if secondAttempt?.connection === connection { adoptSecondAttempt() }
+        for frame in frames where owns(connection) {
+            lastFrameAt = loop.now
+            guard frame.count >= 4 else {
+                abandon(.undecodable(.invalidValue("correlationID")))
+                return
+            }
+            let correlationID = frame.integer(at: 0, as: Int32.self)
+            if case .asking(_, let asked, let version) = state, correlationID == asked {
+                answered(PeerVersions.read(frame, to: version), on: connection)
+            } else if case .loggingIn(_, let offered, let login) = state,
+                correlationID == login.correlationID
+            {
+                goOn(login, frame, on: connection, offered)
+            } else {
+                finish(frame, correlationID)
+            }
+        }
+    }
+
+    private func answered(_ answer: PeerVersions.Answer, on connection: any Connection) {
+        endSecondAttempt()
+        // A peer that was paused during the handshake must not pass for a very slow link.
+        roundTripTime = min(loop.now - handshakeSentAt, PeerBackoff.silenceLimit)
+        switch answer {
+        case .versions(let offered):
+            if let mismatch = security.verify(offered.identity, host: host, port: port) {
+                // The next request resolves the name again.
+                abandon(.wrongPeer(mismatch))
+                disconnected?(.closedLocally)
+                return
+            }
+            guard security.login == nil else { return logIn(on: connection, offered) }
+            opened(connection, offered)
+        case .askAgain(let version): ask(connection, version)
+        case .unusable(let error): abandon(.undecodable(error))
+        }
+    }
+
+    private func opened(_ connection: any Connection, _ offered: PeerVersions) {
+        endSetup()
+        state = .open(connection, offered)
+        // A response holds at least one whole batch, and only the leader's settings limit the size of a batch.
+        connection.setFrameLimit(Int(Int32.max))
+        negotiated?(offered)
+        sendWaiting(on: connection, offered)
+    }
+
+    // MARK: Authentication
+
+    private func logIn(on connection: any Connection, _ offered: PeerVersions) {
+        guard let login = security.login else {
+            preconditionFailure("only who may log in does")
+        }
+        do throws(LoginFailure) {
+            var attempt = try login.begin(
+                clientID: clientID, offered: offered[.saslAuthenticate], on: loop)
+            let frame = try attempt.begin(correlationID: takeCorrelationID())
+            state = .loggingIn(connection, offered, attempt)
+            connection.send([.bytes(frame)])
+        } catch {
+            notLetIn(error)
+        }
+    }
+
+    private func goOn(
+        _ login: ClientLogin, _ frame: SharedBytes, on connection: any Connection,
+        _ offered: PeerVersions
+    ) {
+        var login = login
+        do throws(LoginFailure) {
+            switch try login.received(frame, next: takeCorrelationID()) {
+            case .send(let next):
+                state = .loggingIn(connection, offered, login)
+                connection.send([.bytes(next)])
+            case .proved(let renewal):
+                renewalAt = renewal.map { loop.now + $0 } ?? .distantFuture
+                opened(connection, offered)
+            }
+        } catch {
+            notLetIn(error)
+        }
+    }
+
+    private func notLetIn(_ failure: LoginFailure) {
+        security.login?.failed(failure, at: "\(host):\(port)")
+        abandon(.notLoggedIn(failure))
+        disconnected?(.closedLocally)
+    }
+
+    private func finish(_ frame: SharedBytes, _ correlationID: Int32) {
+        guard let request = waiting.first, request.correlationID == correlationID,
+            let version = request.sentIn
+        else {
+            abandon(.undecodable(.invalidValue("correlationID")))
+            return
+        }
+        waiting.removeFirst()
+        backoff.responseReceived(after: loop.now - request.sentAt, requested: request.timeout)
+        loop.disarm(request.timer)
+        request.finish(.success(frame), version)
+    }
+
+    package func drained(_ connection: any Connection) {}
+
+    package func closed(_ connection: any Connection, _ reason: CloseReason) {
+        if secondAttempt?.connection === connection { secondAttempt = nil }
+        guard owns(connection) else { return }
+        if isOpen, case .failed(let error) = reason, error.kind == .timedOut {
+            backoff.connectionTimedOut()
+        }
+        endSetup()
+        state = .idle
+        security.ended(reason, to: host)
+        failAll(.disconnected(reason))
+        disconnected?(reason)
+    }
+}

@@ -1,0 +1,37 @@
+package import Bytes
+internal import Model
+package import Ports
+package import SASL
+package import Wire
+package import WireMessages
+
+/// The reason why a request to another node failed without a response.
+package enum PeerError: Error, Equatable {
+    case disconnected(CloseReason)
+    case timedOut
+    case undecodable(DecodeError)
+    case unencodable(EncodeError)
+    /// The other node offers none of the versions that this one can use.
+    case unsupportedVersion(ApiKey)
+    /// SASL authentication with the other node failed.
+    case notLoggedIn(LoginFailure)
+    /// The address leads to another node or cluster than the expected one.
+    case wrongPeer(NodeIdentity.Mismatch)
+    /// `inFlightMax` requests are already queued or in flight.
+    case tooManyRequests
+}
+
+extension PeerError: CustomStringConvertible {
+    package var description: String {
+        switch self {
+        case .disconnected(let reason): "disconnected: \(reason)"
+        case .timedOut: "the request timed out"
+        case .undecodable(let error): "the response is malformed: \(error)"
+        case .unencodable(let error): "the request cannot be encoded: \(error)"
+        case .unsupportedVersion(let api): "the peer supports no usable version of \(api)"
+        case .notLoggedIn(let failure): "authentication failed: \(failure)"
+        case .wrongPeer(let mismatch): "\(mismatch)"
+        case .tooManyRequests: "too many requests are in flight"
+        }
+    }
+}

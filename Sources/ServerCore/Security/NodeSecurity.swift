@@ -1,0 +1,201 @@
+package import Configuration
+package import Model
+package import Ports
+internal import Security
+package import Telemetry
+internal import WireMessages
+
+/// The node's TLS contexts and principal mappings, by listener name. A context serves both inbound connections to the
+/// listener and outbound connections to other nodes' listeners of the same name.
+package final class NodeSecurity: Sendable {
+    private let configuration: NodeConfiguration
+    private let contexts: [String: any TLSContext]
+    private let mappings: [String: PrincipalMapping]
+    private let log: Log
+
+    /// Reads the keys and certificates of all encrypted listeners.
+    package init(
+        _ configuration: NodeConfiguration, _ transport: any Transport, log: Log
+    ) throws(StartError) {
+        var contexts: [String: any TLSContext] = [:]
+        var mappings: [String: PrincipalMapping] = [:]
+        for (listener, security) in configuration.securityProtocols.sorted(by: { $0.key < $1.key })
+        where security.isEncrypted {
+            do {
+                let settings = try configuration.tlsSettings(of: listener)
+                let context = try transport.makeTLSContext(settings)
+                contexts[listener] = context
+                Self.logIgnored(configuration.settings, context, listener, log)
+                if configuration.ignoresClientAuth(on: listener, configuration.settings) {
+                    let warning: String =
+                        "ssl.client.auth applies only to SSL listeners. To request client "
+                        + "certificates on this SASL_SSL listener, set "
+                        + "listener.name.\(listener.lowercased()).ssl.client.auth."
+                    log.warn("configuration", ["listener": listener, "warning": warning])
+                }
+                mappings[listener] = try PrincipalMapping(
+                    configuration.settings.text("ssl.principal.mapping.rules", of: listener) ?? "")
+            } catch {
+                throw StartError("listener \(listener): \(error)")
+            }
+        }
+        self.configuration = configuration
+        self.contexts = contexts
+        self.mappings = mappings
+        self.log = log
+        try checkOwnRights()
+    }
+
+    private static func logIgnored(
+        _ settings: BrokerSettings, _ context: any TLSContext, _ listener: String, _ log: Log
+    ) {
+        let versions = TLSSettings.warnings { settings.text($0, of: listener) }
+        for warning in versions + context.warnings {
+            log.warn("configuration", ["listener": listener, "warning": warning])
+        }
+    }
+
+    /// Returns the listener's TLS context, or nil for a plaintext listener.
+    package func tls(of listener: String) -> (any TLSContext)? { contexts[listener] }
+
+    // MARK: Principals
+
+    /// Maps a certificate subject to a principal such as `User:ann`. A nil subject maps to the anonymous principal.
+    /// Returns nil if no mapping rule matches.
+    package func principal(ofSubject subject: String?, by listener: String) -> Identifier? {
+        guard let subject else { return AccessRule.anonymous }
+        return mappings[listener]?.name(for: subject).map { "User:\($0)" }
+    }
+
+    /// Fails startup if the node's own principal is not a super user. Nodes would otherwise deny each other's requests,
+    /// and the cluster would fail to form without a clear error.
+    private func checkOwnRights() throws(StartError) {
+        guard let terms = configuration.authorization, !terms.allowsWhatNoRuleNames else { return }
+        for listener in [configuration.interBrokerListener] + configuration.controllerListenerNames
+        {
+            guard configuration.securityProtocols[listener] == .ssl,
+                let subject = contexts[listener]?.subject,
+                configuration.settings.text("ssl.client.auth", of: listener) != "none",
+                let own = principal(ofSubject: subject, by: listener),
+                !terms.superUsers.contains(own)
+            else { continue }
+            throw StartError(
+                "super.users must name \(own), which is who this node is to others by the listener "
+                    + "\(listener); or set allow.everyone.if.no.acl.found=true")
+        }
+    }
+
+    // MARK: Renewal
+
+    /// Reconfigures all TLS listeners with `settings` and reloads their key and trust stores (KIP-226). If that fails,
+    /// the listener logs an error and keeps its previous configuration.
+    func settingsChanged(_ settings: BrokerSettings) {
+        let log = log
+        for (listener, context) in contexts.sorted(by: { $0.key < $1.key }) {
+            do throws(SettingProblem) {
+                let wanted = try configuration.tlsSettings(of: listener, settings)
+                context.renew(wanted, isTrial: false) { outcome in
+                    switch outcome {
+                    case .unchanged: break
+                    case .renewed:
+                        log.info("certificatesRenewed", ["listener": listener])
+                        Self.logIgnored(settings, context, listener, log)
+                    case .refused(let error): Self.tell(error, listener, log)
+                    }
+                }
+            } catch {
+                Self.tell(error, listener, log)
+            }
+        }
+    }
+
+    private static func tell(_ problem: any Error, _ listener: String, _ log: Log) {
+        log.error("certificatesNotRenewed", ["listener": listener, "cause": "\(problem)"])
+    }
+
+    /// Validates `settings` for all TLS listeners without applying them. `done` receives the error or nil, on any
+    /// thread.
+    package func check(_ settings: BrokerSettings, done: @escaping @Sendable (String?) -> Void) {
+        var trials: [Trial] = []
+        do throws(SettingProblem) {
+            for (listener, context) in contexts.sorted(by: { $0.key < $1.key }) {
+                let wanted = try configuration.tlsSettings(of: listener, settings)
+                trials.append(Trial(listener: listener, context: context, settings: wanted))
+            }
+        } catch {
+            return done("\(error)")
+        }
+        Self.make(trials[...], done)
+    }
+
+    private struct Trial: Sendable {
+        let listener: String
+        let context: any TLSContext
+        let settings: TLSSettings
+    }
+
+    private static func make(
+        _ trials: ArraySlice<Trial>, _ done: @escaping @Sendable (String?) -> Void
+    ) {
+        guard let trial = trials.first else { return done(nil) }
+        trial.context.renew(trial.settings, isTrial: true) { outcome in
+            guard case .refused(let error) = outcome else { return make(trials.dropFirst(), done) }
+            done("listener \(trial.listener): \(error)")
+        }
+    }
+}
+
+/// The TLS, authentication and identity checks for this node's outbound connections to one listener.
+package struct PeerSecurity: Sendable {
+    /// The TLS context, or nil for plaintext.
+    let tls: (any TLSContext)?
+    /// The SASL login, or nil if the listener does not use SASL.
+    let login: NodeLogin?
+    private let log: Log?
+    /// The identity that the peer must report. Nil matches any value.
+    private let clusterID: String?
+    private var nodeID: BrokerID?
+
+    init(
+        tls: (any TLSContext)? = nil, login: NodeLogin? = nil, log: Log? = nil,
+        clusterID: String? = nil
+    ) {
+        self.clusterID = clusterID
+        self.tls = tls
+        self.login = login
+        self.log = log
+    }
+
+    static let none = PeerSecurity()
+
+    /// Returns a copy that accepts only the node `id` as the peer.
+    package func expecting(_ id: BrokerID) -> PeerSecurity {
+        var copy = self
+        copy.nodeID = id
+        return copy
+    }
+
+    /// Returns and logs the mismatch if a connection reached another node or cluster than the expected one.
+    func verify(_ identity: NodeIdentity?, host: String, port: UInt16) -> NodeIdentity.Mismatch? {
+        guard let mismatch = identity?.mismatch(nodeID: nodeID, clusterID: clusterID) else {
+            return nil
+        }
+        let address = HostAndPort(host: host, port: port).description
+        log?.write(
+            .warn, "wrongPeer", peer: address,
+            [
+                "peer": address, "cause": mismatch.description,
+                "remedy": "The node reconnects. If this persists, check DNS, "
+                    + "advertised.listeners and controller.quorum.voters.",
+            ])
+        return mismatch
+    }
+
+    /// Logs a connection that closed because of a security failure. Callers retry silently, so no other message
+    /// explains why the nodes cannot connect.
+    func ended(_ reason: CloseReason, to host: String) {
+        guard case .failed(let error) = reason, error.kind == .insecure else { return }
+        log?.write(
+            .warn, "peerRefused", peer: host, ["peer": error.address, "cause": error.reason])
+    }
+}

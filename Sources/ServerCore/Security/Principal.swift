@@ -1,0 +1,43 @@
+package import Bytes
+internal import InternalRecords
+package import Model
+package import Wire
+
+/// A client's principal, like Kafka's `KafkaPrincipal`. Brokers send it to the controller in an Envelope (KIP-590).
+package struct Principal {
+    /// The principal type, such as `User` in `User:ann`.
+    package let type: Identifier
+    package let name: Identifier
+    /// True if the client authenticated with a delegation token.
+    package let isByToken: Bool
+
+    package init(_ text: Identifier, isByToken: Bool = false) {
+        self.isByToken = isByToken
+        (type, name) = (text.principalType, text.principalName)
+    }
+
+    package init(type: Identifier, name: Identifier) {
+        (self.type, self.name, isByToken) = (type, name, false)
+    }
+
+    package var text: Identifier { "\(type):\(name)" }
+
+    /// Decodes Kafka's serialized form: a 16-bit version followed by `DefaultPrincipalData`.
+    package init(serialized: SharedBytes) throws(DecodeError) {
+        var reader = ByteReader(serialized)
+        let version = try reader.int16()
+        let data = try DefaultPrincipalData(from: &reader, version: version)
+        (type, name, isByToken) = (data.type, data.name, data.tokenAuthenticated)
+    }
+
+    /// The form that `init(serialized:)` reads.
+    ///
+    /// - Throws: if the name is too long, which is possible for a name from a certificate or an OAuth token.
+    package func serialized() throws(EncodeError) -> SharedBytes {
+        var writer = ByteWriter()
+        writer.int16(0)
+        try DefaultPrincipalData(type: type, name: name, tokenAuthenticated: isByToken)
+            .encode(to: &writer, version: 0)
+        return writer.finish()
+    }
+}

@@ -1,0 +1,77 @@
+package import Model
+package import Replication
+package import WireMessages
+
+/// The operations that the components of a shard request from the node's control plane.
+///
+/// All methods are called on the metadata loop, and completion handlers run there.
+package protocol ControlPlane: AnyObject, SendableMetatype {
+    /// Sends an ISR change to the active controller.
+    func propose(_ proposal: ISRProposal)
+    /// Reports a replica's log directory to the active controller (KIP-858).
+    func assign(_ key: PartitionKey, to directory: DirectoryID)
+    /// Reports a failed log directory with the next heartbeat.
+    func directoryFailed(_ id: DirectoryID)
+    /// Has the checkpoint files of the log directories rewritten soon.
+    func requestCheckpoints()
+    /// Stops the node because of an error that only an operator can resolve.
+    func fail(_ message: String)
+    /// Creates topics with their default settings. `completion` receives the errors of those that failed.
+    func createTopics(
+        _ names: [Identifier], _ completion: @escaping ([Identifier: ErrorCode]) -> Void)
+    /// Creates topics with the given settings. `completion` receives the errors of those that failed.
+    func createTopics(
+        _ topics: [CreateTopicsRequest.CreatableTopic],
+        _ completion: @escaping ([Identifier: ErrorCode]) -> Void)
+    /// Calls `completion` with a new producer ID, or with a retriable error.
+    func allocateProducerID(_ completion: @escaping (ErrorCode, ProducerID) -> Void)
+    /// Reports that a follower has closed the connection on which it fetches.
+    func followerDisconnected(_ follower: BrokerID)
+    /// Reports that the connection on which a broker sends heartbeats to this controller has ended.
+    func heartbeatConnectionLost(by broker: BrokerID, wasClosed: Bool)
+}
+
+/// An ISR change that a leader proposes to the controller.
+package struct ISRProposal: Sendable, Equatable {
+    package let key: PartitionKey
+    package let change: ISRChange
+    package let shard: Int
+
+    package init(key: PartitionKey, change: ISRChange, shard: Int) {
+        self.key = key
+        self.change = change
+        self.shard = shard
+    }
+}
+
+/// The outcome of an ISR change, derived from the AlterPartition response.
+package enum ISRVerdict: Equatable, Sendable {
+    /// The partition's state after the change.
+    case state(AssignedState)
+    /// The controller definitely rejected the change. The previous ISR remains valid.
+    case notMade
+    /// The controller has a newer partition state, which may include the change. The leader takes both ISRs into
+    /// account until that state arrives in the metadata.
+    case overtaken
+    /// The controller did not process the change. The broker retries it.
+    case again
+
+    package init(_ data: AlterPartitionResponse.PartitionData) {
+        switch data.errorCode {
+        case .none:
+            self = .state(
+                AssignedState(
+                    leader: BrokerID(data.leaderID), leaderEpoch: LeaderEpoch(data.leaderEpoch),
+                    partitionEpoch: PartitionEpoch(data.partitionEpoch), replicas: [],
+                    inSyncReplicas: data.isr.map { BrokerID($0) },
+                    isRecovering: data.leaderRecoveryState == 1))
+        case .ineligibleReplica, .operationNotAttempted, .invalidRequest:
+            self = .notMade
+        case .fencedLeaderEpoch, .invalidUpdateVersion, .newLeaderElected, .unknownTopicId,
+            .unknownTopicOrPartition:
+            self = .overtaken
+        default:
+            self = .again
+        }
+    }
+}

@@ -1,0 +1,37 @@
+internal import Model
+internal import Ports
+internal import Replication
+
+/// Waits for the broker's `LeadershipLease`. The lease expires briefly when the machine or the quorum's disks stall,
+/// and during a controller failover. Requests wait a short time instead of failing, because clients would report the
+/// error to the application or write their records again.
+extension ShardContext {
+    private static let lapseMax = Duration.seconds(1)
+    private static let lapseStep = Duration.milliseconds(20)
+
+    /// Calls `body` with true as soon as the lease is valid. Calls it with false if the wait times out or `isOver`
+    /// returns true.
+    ///
+    /// The lease must cover the time of this call, not the time of the response. A heartbeat sent after this call
+    /// proves that the broker was not replaced before it, however late the response arrives (like Raft's ReadIndex).
+    /// The wait is longer while the controller responds slowly.
+    package func whenLeased(
+        unless isOver: @escaping () -> Bool, _ body: @escaping (_ isLeased: Bool) -> Void
+    ) {
+        waitForLease(covering: loop.clock, unless: isOver, body)
+    }
+
+    private func waitForLease(
+        covering start: Instant, unless isOver: @escaping () -> Bool,
+        _ body: @escaping (Bool) -> Void
+    ) {
+        guard !isOver() else { return body(false) }
+        guard !node.lease.isHeld(at: start) else { return body(true) }
+        let isSlow = node.lease.isRenewing(at: loop.now)
+        let end = start + (isSlow ? LeadershipLease.renewalWaitMax : Self.lapseMax)
+        guard loop.now < end else { return body(false) }
+        loop.arm(at: min(loop.now + Self.lapseStep, end)) {
+            self.waitForLease(covering: start, unless: isOver, body)
+        }
+    }
+}

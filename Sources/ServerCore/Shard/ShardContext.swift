@@ -1,0 +1,76 @@
+package import Configuration
+package import Metadata
+package import Model
+package import Ports
+package import Security
+internal import Telemetry
+
+/// The state that all components of one event loop share: the loop, the node, and the current metadata and settings.
+///
+/// The context refers to no component, so every component may hold it strongly. It is used only on its loop.
+package final class ShardContext {
+    package let index: Int
+    package let loop: any Loop
+    package let node: Node
+    package let nodeID: BrokerID
+    package let metrics: ShardMetrics
+    /// The metadata as last published to this loop.
+    package var image = MetadataImage()
+    /// The ACL authorizer, or nil if authorization is disabled.
+    package var authorizer: Authorizer?
+
+    /// The broker configuration, including dynamic overrides.
+    package var brokerSettings: BrokerSettings {
+        didSet { fetchMaxBytes = brokerSettings.int(Self.fetchMaxBytesName) }
+    }
+
+    /// The cached value of `fetch.max.bytes`, which every fetch reads.
+    package private(set) var fetchMaxBytes: Int
+    private static let fetchMaxBytesName = "fetch.max.bytes"
+    package let turns: TurnScheduler
+    /// True once the logs have been closed for shutdown.
+    package var isClosed = false
+    /// The epoch of this broker's registration, or `.none` until it has registered.
+    package var brokerEpoch = BrokerEpoch.none
+    /// The node's control plane, which runs on the metadata loop. Set before the loops serve requests.
+    package var controlPlane: LoopBound<any ControlPlane>?
+
+    package init(index: Int, loop: any Loop, node: Node) {
+        self.index = index
+        self.loop = loop
+        self.node = node
+        turns = TurnScheduler(on: loop)
+        brokerSettings = node.configuration.settings
+        fetchMaxBytes = node.configuration.settings.int(Self.fetchMaxBytesName)
+        authorizer = node.configuration.authorization.map { Authorizer(beforeRulesOf: $0) }
+        nodeID = node.configuration.nodeID
+        metrics = ShardMetrics(registry: node.metrics, shard: index)
+    }
+
+    /// Replaces the dynamic broker configs with those in `image`.
+    package func reloadBrokerSettings() {
+        let problems = brokerSettings.replaceDynamic(
+            clusterDefault: texts(of: ""), own: texts(of: "\(nodeID.rawValue)"))
+        if index == 0 {
+            for problem in problems { node.log.warn("dynamicConfigIgnored", ["cause": problem]) }
+            node.security.settingsChanged(brokerSettings)
+            node.connections.settingsChanged(brokerSettings)
+        }
+    }
+
+    private func texts(of broker: Identifier) -> [String: String] {
+        var texts: [String: String] = [:]
+        for (name, value) in image.config(of: ConfigResource(.broker, broker)) {
+            texts[name] = value
+        }
+        return texts
+    }
+}
+
+extension ShardContext {
+    /// True if the finalized `share.version` enables share groups (KIP-932).
+    package var servesShareGroups: Bool { image.level(of: FeatureName.shareVersion) >= 1 }
+
+    /// True if the finalized `streams.version` enables streams groups (KIP-1071).
+    package var servesStreamsGroups: Bool { image.level(of: FeatureName.streamsVersion) >= 1 }
+}

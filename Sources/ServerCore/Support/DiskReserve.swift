@@ -1,0 +1,93 @@
+package import LogStorage
+internal import Model
+package import Ports
+internal import Synchronization
+
+/// The `.martlet_reserve` file, which reserves disk space for the metadata log.
+///
+/// A node that cannot write its metadata log can neither vote nor follow the quorum. A full disk would thus remove it
+/// from the cluster although it could still serve reads. When a metadata write runs out of space, the reserve is
+/// released and the write is retried once. All other appends on that disk are blocked until the reserve has been
+/// restored.
+package final class DiskReserve: Sendable {
+    static let name = ".martlet_reserve"
+    static let sizeMin: Int64 = 256 << 10
+    static let sizeMax: Int64 = 16 << 20
+    /// A new reserve takes the free space divided by this number, so that it stays small on a small disk.
+    static let share: Int64 = 16
+
+    package let size: Int64
+    private let path: String
+    private let fileSystem: any FileSystem
+    private let held = Atomic<Bool>(false)
+    /// Called before the space is released, to stop other writers from using it.
+    private let releasing: @Sendable () -> Void
+
+    /// Determines the size of the reserve without allocating it.
+    package init(
+        in directory: String, on fileSystem: any FileSystem,
+        releasing: @escaping @Sendable () -> Void
+    ) throws(FileError) {
+        path = Self.path(in: directory)
+        self.fileSystem = fileSystem
+        self.releasing = releasing
+        if let known = try Self.size(in: directory, on: fileSystem) {
+            size = known
+        } else {
+            let free = try fileSystem.freeBytes(at: directory)
+            size = min(max(free / Self.share, Self.sizeMin), Self.sizeMax)
+        }
+    }
+
+    private static func path(in directory: String) -> String { "\(directory)/\(name)" }
+
+    /// Returns the size in bytes of the reserve that a previous run left in `directory`, or nil if there is none.
+    package static func size(
+        in directory: String, on fileSystem: any FileSystem
+    ) throws(FileError) -> Int64? {
+        guard fileSystem.exists(path(in: directory)) else { return nil }
+        let file = try fileSystem.open(path(in: directory), .read)
+        defer { file.close() }
+        let size = try file.size()
+        return size > 0 ? min(size, sizeMax) : nil
+    }
+
+    package var isHeld: Bool { held.load(ordering: .acquiring) }
+
+    /// Allocates the reserve unless it is already held. Blocks on disk I/O. Throws `noSpace` if the disk is full.
+    package func take() throws(FileError) {
+        guard !isHeld else { return }
+        let file = try fileSystem.open(path, .create)
+        defer { file.close() }
+        try file.preallocate(upTo: size)
+        // The next startup reads the reserve's size from the file length.
+        try file.truncate(to: size)
+        held.store(true, ordering: .releasing)
+    }
+
+    /// Releases the reserved space. Returns false if it was not held.
+    package func release() throws(FileError) -> Bool {
+        guard held.exchange(false, ordering: .acquiringAndReleasing) else { return false }
+        releasing()
+        try fileSystem.remove(path)
+        return true
+    }
+
+    /// Runs `write`. If it runs out of space, releases the reserve and retries once.
+    package func backing<Result>(_ write: () throws(LogError) -> Result) throws(LogError) -> Result {
+        do throws(LogError) {
+            return try write()
+        } catch {
+            guard error.isNoSpace, try isGivenUpNow() else { throw error }
+        }
+        return try write()
+    }
+
+    private func isGivenUpNow() throws(LogError) -> Bool {
+        do throws(FileError) {
+            return try release()
+        } catch {
+            throw .file(error)
+        }
+    }
+}

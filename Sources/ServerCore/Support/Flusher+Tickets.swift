@@ -1,0 +1,16 @@
+package import LogStorage
+package import Ports
+
+extension Flusher {
+    /// Syncs the files of `tickets` and then their parent directories. Calls `completion` on `loop` with the first
+    /// error.
+    package func sync(
+        _ tickets: [FlushTicket], on loop: any Loop,
+        completion: @escaping @Sendable (FileError?) -> Void
+    ) {
+        let files = tickets.flatMap(\.files)
+        var seen: Set<SyncPath> = []
+        let paths = tickets.flatMap(\.paths).filter { seen.insert($0).inserted }
+        sync(files, paths: paths, on: loop, completion: completion)
+    }
+}
