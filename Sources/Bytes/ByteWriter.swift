@@ -31,10 +31,10 @@ public struct ByteWriter: ~Copyable {
     /// An empty writer with an initial capacity of `capacity` bytes.
     @inlinable
     public init(capacity: Int = 256) {
-        let room = max(capacity, 16)
-        storage = ByteStorage(capacity: room)
+        let initialCapacity = max(capacity, 16)
+        storage = ByteStorage(capacity: initialCapacity)
         unsafe base = storage.base
-        self.capacity = room
+        self.capacity = initialCapacity
     }
 
     /// Returns the written bytes without copying them.
@@ -155,20 +155,20 @@ public struct ByteWriter: ~Copyable {
     @inlinable
     public mutating func overwrite<T: FixedWidthInteger>(_ value: T, at index: Int) {
         precondition(
-            index >= 0 && index + MemoryLayout<T>.size <= written, "inside what was written")
+            index >= 0 && index + MemoryLayout<T>.size <= written, "out of bounds of the written bytes")
         unsafe base.storeBytes(of: value.bigEndian, toByteOffset: index, as: T.self)
     }
 
     /// Discards everything after the first `count` bytes.
     @inlinable
     public mutating func truncate(to count: Int) {
-        precondition(count >= 0 && count <= written, "a shorter length")
+        precondition(count >= 0 && count <= written, "cannot truncate beyond the written bytes")
         written = count
     }
 
     /// CRC-32C of the bytes `range` written so far.
     public func crc32c(_ range: Range<Int>) -> UInt32 {
-        precondition(range.upperBound <= written, "inside what was written")
+        precondition(range.upperBound <= written, "out of bounds of the written bytes")
         return unsafe CRC32C.checksum(
             UnsafeRawBufferPointer(start: base + range.lowerBound, count: range.count))
     }

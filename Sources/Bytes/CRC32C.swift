@@ -15,7 +15,7 @@ public enum CRC32C {
     public static func checksum(
         _ bytes: UnsafeRawBufferPointer, from: UInt32 = 0, way: Int
     ) -> UInt32 {
-        precondition(ways.contains(way), "the processor has the instructions")
+        precondition(ways.contains(way), "the CPU does not support this implementation")
         guard let base = bytes.baseAddress else { return from }
         return unsafe martlet_crc32c_by(Int32(way), from, base, bytes.count)
     }

@@ -19,8 +19,8 @@ public struct SharedBytes: Sendable {
     /// The bytes `range` of a block. Traps if the range leaves the block.
     @inlinable
     public init(_ storage: ByteStorage, _ range: Range<Int>) {
-        precondition(range.lowerBound >= 0, "a slice begins inside its block")
-        precondition(range.upperBound <= storage.capacity, "a slice ends inside its block")
+        precondition(range.lowerBound >= 0, "slice start is out of bounds")
+        precondition(range.upperBound <= storage.capacity, "slice end is out of bounds")
         self.init(storage: storage, start: range.lowerBound, count: range.count)
     }
 
@@ -52,15 +52,15 @@ public struct SharedBytes: Sendable {
     /// The byte at `index`, counted from the start of the slice.
     @inlinable
     public subscript(index: Int) -> UInt8 {
-        precondition(index >= 0 && index < count, "index inside the slice")
+        precondition(index >= 0 && index < count, "index is out of bounds")
         return unsafe storage.base.load(fromByteOffset: start + index, as: UInt8.self)
     }
 
     /// Returns a sub-slice. Traps if the range is out of bounds.
     @inlinable
     public subscript(range: Range<Int>) -> SharedBytes {
-        precondition(range.lowerBound >= 0, "a slice begins inside its parent")
-        precondition(range.upperBound <= count, "a slice ends inside its parent")
+        precondition(range.lowerBound >= 0, "slice start is out of bounds")
+        precondition(range.upperBound <= count, "slice end is out of bounds")
         return SharedBytes(
             storage: storage, start: start + range.lowerBound, count: range.count)
     }
@@ -73,7 +73,7 @@ public struct SharedBytes: Sendable {
     @inlinable
     public func integer<T: FixedWidthInteger>(at index: Int, as type: T.Type = T.self) -> T {
         precondition(
-            index >= 0 && index + MemoryLayout<T>.size <= count, "integer inside the slice")
+            index >= 0 && index + MemoryLayout<T>.size <= count, "integer is out of bounds")
         return unsafe T(
             bigEndian: storage.base.loadUnaligned(fromByteOffset: start + index, as: T.self))
     }
@@ -85,7 +85,7 @@ public struct SharedBytes: Sendable {
     @inlinable
     public func overwrite<T: FixedWidthInteger>(_ value: T, at index: Int) {
         precondition(
-            index >= 0 && index + MemoryLayout<T>.size <= count, "integer inside the slice")
+            index >= 0 && index + MemoryLayout<T>.size <= count, "integer is out of bounds")
         unsafe storage.base.storeBytes(
             of: value.bigEndian, toByteOffset: start + index, as: T.self)
     }

@@ -85,7 +85,7 @@ extension ClientError {
         case .unsupportedVersion, .refused(.unsupportedVersion, _):
             .refused(
                 .unsupportedVersion,
-                message: "The cluster serves no \(kind) groups: its feature \(kind).version is 0.")
+                message: "The cluster has \(kind) groups disabled: \(kind).version is 0.")
         default: self
         }
     }
@@ -95,35 +95,35 @@ extension ClientError: CustomStringConvertible {
     public var description: String {
         switch self {
         case .invalidServer(let text):
-            "'\(text)' is not a server address; write host:port"
+            "'\(text)' is not a valid server address. Use the form host:port."
         case .timedOut(let operation, let limit, let cause):
-            "\(operation) did not finish within \(limit.inMilliseconds) ms" + Self.because(cause)
+            "\(operation) timed out after \(limit.inMilliseconds) ms" + Self.because(cause)
         case .unreachable(let servers, let limit, let cause):
-            "no server of \(servers.joined(separator: ",")) could be reached within "
+            "the client could not connect to \(servers.joined(separator: ",")) within "
                 + "\(limit.inMilliseconds) ms" + Self.because(cause)
         case .unanswered(let servers, let limit):
-            "connected to \(servers.joined(separator: ",")), and had no answer within "
-                + "\(limit.inMilliseconds) ms"
-        case .disconnected(let peer, let cause): "connection to \(peer) ended: \(cause)"
-        case .notLoggedIn(let peer, let reason): "\(peer) does not let this client in: \(reason)"
+            "the client connected to \(servers.joined(separator: ",")) but received no response "
+                + "within \(limit.inMilliseconds) ms"
+        case .disconnected(let peer, let cause): "connection to \(peer) closed: \(cause)"
+        case .notLoggedIn(let peer, let reason): "authentication with \(peer) failed: \(reason)"
         case .unsupportedVersion(let api, let peer):
-            "\(peer) does not offer a version of \(api) that this client speaks"
-        case .malformedAnswer(let api, let error): "answer to \(api) is malformed: \(error)"
+            "\(peer) supports no version of \(api) that this client can use"
+        case .malformedAnswer(let api, let error): "the \(api) response is malformed: \(error)"
         case .damagedBatch(let partition, let offset, let reason):
-            "batch at offset \(offset.rawValue) of \(partition) is damaged: \(reason)"
+            "batch at offset \(offset.rawValue) of \(partition) is corrupt: \(reason)"
         case .refused(let code, let message): message ?? Self.words(for: code)
         case .unknownPartition(let partition, let count):
             "topic \(partition.topic) has \(count) partitions, so partition \(partition.partition) does not exist"
         case .bufferExhausted(let limit):
-            "no room in the producer's buffer within \(limit.inMilliseconds) ms"
+            "the producer's buffer stayed full for \(limit.inMilliseconds) ms (max.block.ms)"
         case .recordTooLarge(let size, let limit):
-            "record of \(size) bytes is larger than max.request.size, \(limit)"
+            "the record of \(size) bytes exceeds max.request.size (\(limit))"
         case .offsetOutOfRange(let partition, let offset):
             "partition \(partition) has no offset \(offset.rawValue) and auto.offset.reset is none"
-        case .tooMany(let limit, let what): "more than \(limit) \(what) at once"
-        case .notExpressible(let api, let reason): "\(api) cannot be sent: \(reason)"
-        case .invalidPattern(let text): "'\(text)' is not a regular expression"
-        case .noGroup: "the consumer's configuration names no group: set group.id"
+        case .tooMany(let limit, let what): "too many concurrent \(what): the limit is \(limit)"
+        case .notExpressible(let api, let reason): "the \(api) request cannot be encoded: \(reason)"
+        case .invalidPattern(let text): "'\(text)' is not a valid regular expression"
+        case .noGroup: "This operation requires a consumer group. Set group.id."
         case .unacknowledged(let count):
             "All records must be acknowledged in explicit acknowledgement mode: \(count) are not."
         case .notHeld(let partition, let offset):
@@ -145,7 +145,7 @@ extension ClientError: CustomStringConvertible {
         case .groupIdNotFound: "The group id does not exist."
         case .nonEmptyGroup: "The group is not empty."
         case .groupSubscribedToTopic:
-            "Offsets of a topic are not deleted while members of the group read it."
+            "The offsets of a topic cannot be deleted while the group is subscribed to it."
         case .unsupportedVersion: "The version of API is not supported."
         case .requestTimedOut: "The request timed out."
         default: code.name

@@ -51,7 +51,7 @@ extension CompressionCodec {
     public func decompress(
         _ bytes: SharedBytes, limit: Int
     ) throws(CompressionError) -> SharedBytes {
-        precondition(limit >= 0, "a size")
+        precondition(limit >= 0, "the limit must not be negative")
         guard bytes.count <= Self.inputMax else {
             throw .limitExceeded(self, limit: Self.inputMax)
         }

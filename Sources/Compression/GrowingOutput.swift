@@ -3,7 +3,7 @@ internal import Bytes
 /// The output buffer for decompression. It grows by doubling, up to one byte above its limit.
 ///
 /// The extra byte distinguishes output of exactly the limit from larger output, because some codecs report the end of
-/// the stream only when asked for more.
+/// the stream only on the next read.
 @safe
 struct GrowingOutput {
     private var storage: ByteStorage
@@ -52,7 +52,7 @@ struct GrowingOutput {
     /// The address at which the next byte is written.
     var cursor: UnsafeMutableRawPointer {
         guard let base = unsafe storage.unsafeMutableBytes.baseAddress else {
-            preconditionFailure("a block has an address")
+            preconditionFailure("the buffer has no base address")
         }
         // SAFETY: count <= capacity, and the caller writes no more than `room()` bytes.
         return unsafe base + count
@@ -60,7 +60,7 @@ struct GrowingOutput {
 
     /// Counts bytes that a codec wrote at `cursor`.
     mutating func wrote(_ bytes: Int) {
-        precondition(bytes >= 0 && bytes <= storage.capacity - count, "inside the room given")
+        precondition(bytes >= 0 && bytes <= storage.capacity - count, "write exceeds the buffer")
         count += bytes
     }
 

@@ -124,7 +124,7 @@ enum Snappy {
     private static func decompressBlock(
         _ block: SharedBytes, into storage: ByteStorage, at index: Int, count: Int
     ) throws(CompressionError) {
-        precondition(index + count <= storage.capacity, "inside the block that was sized for it")
+        precondition(index + count <= storage.capacity, "the output must fit the buffer")
         var size = count
         // SAFETY: the library writes `count` bytes, the block's declared size, which fits by the check above. It
         // rejects input that would write more.

@@ -9,21 +9,21 @@ extension BrokerSettings {
     /// Returns an integer setting. Traps if it is unset or not an integer, which is a programming error.
     public func int(_ name: String) -> Int {
         guard let value = text(name).flatMap({ Int($0) }) else {
-            preconditionFailure("\(name) has no whole number")
+            preconditionFailure("\(name) is unset or not an integer")
         }
         return value
     }
 
     /// Returns a Boolean setting. Traps if it is unset.
     public func flag(_ name: String) -> Bool {
-        guard let value = text(name) else { preconditionFailure("\(name) has no truth value") }
+        guard let value = text(name) else { preconditionFailure("\(name) is unset") }
         return value == "true"
     }
 
     /// Returns a floating-point setting. Traps if it is unset or not a number.
     public func number(_ name: String) -> Double {
         guard let value = text(name).flatMap({ Double($0) }) else {
-            preconditionFailure("\(name) has no number")
+            preconditionFailure("\(name) is unset or not a number")
         }
         return value
     }
@@ -39,7 +39,7 @@ extension BrokerSettings {
         if name.hasSuffix(".seconds") || name.hasSuffix(".secs") { return .seconds(count) }
         if name.hasSuffix(".minutes") { return .minutes(count) }
         if name.hasSuffix(".hours") { return .hours(count) }
-        precondition(name.hasSuffix(".ms"), "\(name) does not say its unit")
+        precondition(name.hasSuffix(".ms"), "\(name) has no time unit suffix")
         return .milliseconds(count)
     }
 

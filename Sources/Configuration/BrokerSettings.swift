@@ -16,7 +16,7 @@ public struct BrokerSettings: Sendable {
         self.fromFile = fromFile
     }
 
-    /// Replaces both dynamic layers by what the metadata says. Invalid values and read-only settings are left
+    /// Replaces both dynamic layers with the values from the cluster metadata. Invalid values and read-only settings are left
     /// out and returned, so that they can be logged. Unknown keys are kept and have no effect.
     public mutating func replaceDynamic(
         clusterDefault: [String: String], own: [String: String]
@@ -80,7 +80,7 @@ public struct BrokerSettings: Sendable {
     /// Returns the effective value, or nil if it is unset. Traps if `name` is not in the settings table.
     public func text(_ name: String) -> String? {
         guard let setting = Settings.broker(name) else {
-            preconditionFailure("\(name) is not in the table of settings")
+            preconditionFailure("\(name) is not in the settings table")
         }
         if let value = given(setting.name) ?? setting.defaultText { return value }
         for name in setting.synonyms {

@@ -60,7 +60,7 @@ extension Properties {
                 let path = parts.count > 2 ? parts[1] : ""
                 if let value = try look(provider, path, parts[parts.count - 1]) { return value }
                 throw SettingProblem(
-                    setting, value: text, allowed: "one whose variable has a value")
+                    setting, value: text, allowed: "a variable that its config provider can resolve")
             }
         }
         return filled

@@ -8,7 +8,7 @@ public struct LoginFile: Hashable, Sendable {
 
     /// The error for text that is not a valid JAAS configuration file.
     public struct ParseError: Error, Hashable, Sendable, CustomStringConvertible {
-        public let description = "it has no sections of the form Name { … };"
+        public let description = "the file has no section of the form Name { … };"
     }
 
     public init(parsing text: String) throws(ParseError) {

@@ -19,12 +19,12 @@ public struct LoginModule: Hashable, Sendable {
 
         public var description: String {
             switch self {
-            case .noModule: "it names no login module"
-            case .noFlag: "the module's name is not followed by the word required"
-            case .noValue(let option): "the option \(option) has no value: write \(option)=\"…\""
+            case .noModule: "the login module name is missing"
+            case .noFlag: "the login module name is not followed by a control flag such as required"
+            case .noValue(let option): "the option \(option) has no value. Write \(option)=\"…\""
             case .openText(let option): "the value of \(option) has no closing quote"
-            case .noSemicolon: "it does not end with a semicolon"
-            case .secondModule: "it names more than one login module"
+            case .noSemicolon: "the entry does not end with a semicolon"
+            case .secondModule: "the entry has more than one login module"
             }
         }
     }

@@ -52,7 +52,7 @@ extension NodeConfiguration.Draft {
         var addresses: [ListenerAddress] = []
         for entry in settings.list(setting) {
             guard let address = ListenerAddress(entry) else {
-                refuse(setting, allowed: "NAME://host:port,…, unlike \(entry)")
+                refuse(setting, allowed: "NAME://host:port,… (\(entry) is malformed)")
                 continue
             }
             addresses.append(address)
@@ -64,7 +64,7 @@ extension NodeConfiguration.Draft {
         for (index, address) in addresses.enumerated() {
             let earlier = addresses[..<index]
             if earlier.contains(where: { $0.name == address.name }) {
-                refuse("listeners", allowed: "without \(address.name) twice")
+                refuse("listeners", allowed: "a list that contains \(address.name) only once")
             }
             // An IPv4 and an IPv6 address may share a port. Port 0 never conflicts, because it selects a free port.
             let clash = earlier.first {
@@ -78,7 +78,7 @@ extension NodeConfiguration.Draft {
                 refuse(
                     "listeners",
                     allowed:
-                        "without port \(address.port) for both \(clash.name) and \(address.name)")
+                        "a list in which \(clash.name) and \(address.name) do not share port \(address.port)")
             }
         }
     }
@@ -92,25 +92,26 @@ extension NodeConfiguration.Draft {
                 refuse(
                     "listeners",
                     allowed:
-                        "with \(name) of controller.listener.names, as this node is a controller")
+                        "a list that includes \(name) from controller.listener.names, because this "
+                        + "node is a controller")
             }
         } else if let name = controllers.first {
             refuse(
                 "listeners",
                 allowed:
-                    "without \(name) of controller.listener.names, as this node is no controller")
+                    "a list without \(name) from controller.listener.names, because this node is not a controller")
         }
         if isController, !isBroker, let other = names.first(where: { !isControllerListener($0) }) {
             refuse(
                 "listeners",
                 allowed:
-                    "made of controller.listener.names only, without \(other), as this node is "
-                    + "no broker")
+                    "limited to controller.listener.names (without \(other)), because this node is "
+                    + "not a broker")
         }
         if isBroker, controllers.count == names.count {
             refuse(
                 "listeners",
-                allowed: "with at least one name that is not in controller.listener.names, as this "
+                allowed: "a list with a listener that is not in controller.listener.names, because this "
                     + "node is a broker")
         }
     }
@@ -132,7 +133,7 @@ extension NodeConfiguration.Draft {
         guard let security = protocols[listener] else {
             refuse(
                 "listener.security.protocol.map",
-                allowed: "with a protocol for the listener \(listener)")
+                allowed: "a map with a security protocol for the listener \(listener)")
             return nil
         }
         securityProtocols[listener] = security
@@ -144,7 +145,7 @@ extension NodeConfiguration.Draft {
         let names = addresses.map(\.name) + controllerListenerNames
         for name in settings.list(setting) where !names.contains(name.uppercased()) {
             refuse(
-                setting, allowed: "names of listeners or controller.listener.names, unlike \(name)")
+                setting, allowed: "names from listeners or controller.listener.names (\(name) is in neither)")
         }
     }
 
@@ -157,7 +158,7 @@ extension NodeConfiguration.Draft {
         let explicit = isExplicit ? readAddresses(setting) : []
         for (index, address) in explicit.enumerated()
         where explicit[..<index].contains(where: { $0.name == address.name }) {
-            refuse(setting, allowed: "without \(address.name) twice")
+            refuse(setting, allowed: "a list that contains \(address.name) only once")
         }
         for address in isExplicit ? explicit : addresses
         where isBroker && !isControllerListener(address.name) {
@@ -195,7 +196,7 @@ extension NodeConfiguration.Draft {
         guard address.host.isEmpty || !address.isWildcard else {
             return refuse(
                 "advertised.listeners",
-                allowed: "a host that others can connect to, which \(address.host) is not")
+                allowed: "a routable host, not the wildcard address \(address.host)")
         }
         guard let security = protocols[address.name] else { return }
         let host = address.host.isEmpty ? hostName : address.host
@@ -210,21 +211,21 @@ extension NodeConfiguration.Draft {
             settings.fromFile["security.inter.broker.protocol"] != nil
         {
             refuse(
-                "security.inter.broker.protocol", allowed: "left out where \(name) is set")
+                "security.inter.broker.protocol", allowed: "unset when \(name) is set")
         }
         let chosen = settings.text(name) ?? settings.text("security.inter.broker.protocol")
         interBrokerListener = (chosen ?? "").uppercased()
         guard isBroker else { return }
         let names = advertised.map(\.listener).filter { !isControllerListener($0) }
         if isControllerListener(interBrokerListener) {
-            refuse(name, allowed: "none of controller.listener.names")
+            refuse(name, allowed: "a listener that is not in controller.listener.names")
         } else if names.isEmpty {
             // Do not report a follow-up error if a listener setting was already rejected.
             let sources = ["listeners", "advertised.listeners", "listener.security.protocol.map"]
             guard !sources.contains(where: wasRefused) else { return }
             refuse(
                 "advertised.listeners",
-                allowed: "with at least one listener that is not in controller.listener.names, as "
+                allowed: "a list with a listener that is not in controller.listener.names, because "
                     + "this node is a broker")
         } else if !names.contains(interBrokerListener) {
             problems.append(

@@ -43,7 +43,7 @@ extension NodeConfiguration.Draft {
             let set = settings.fromFile.filter { $0.key == name || $0.key.hasSuffix(".\(name)") }
             for (key, value) in set.sorted(by: { $0.key < $1.key })
             where !Self.isKnownClass(value) {
-                refuse(key, allowed: "left out: classes of Java are not run here")
+                refuse(key, allowed: "unset, because Martlet cannot load Java classes")
             }
         }
     }
@@ -59,7 +59,7 @@ extension NodeConfiguration.Draft {
         let setting = "sasl.enabled.mechanisms"
         let names = settings.mechanismNames(of: listener)
         guard !names.isEmpty else {
-            refuse(setting, allowed: "some of \(Self.mechanisms) for the listener \(listener)")
+            refuse(setting, allowed: "one or more of \(Self.mechanisms) for the listener \(listener)")
             return
         }
         let unsupported = names.filter { SASLMechanism(name: $0) == nil }
@@ -67,10 +67,10 @@ extension NodeConfiguration.Draft {
             let isDefault = name == "GSSAPI" && settings.given(setting) == nil
             refuse(
                 setting,
-                allowed: "some of \(Self.mechanisms) for the listener \(listener); "
+                allowed: "one or more of \(Self.mechanisms) for the listener \(listener); "
                     + (isDefault
-                        ? "its default, GSSAPI, is Kerberos, which is not served"
-                        : "\(name) is not served"))
+                        ? "its default, GSSAPI, is Kerberos, which is not supported"
+                        : "\(name) is not supported"))
             return
         }
         if !unsupported.isEmpty {
@@ -120,7 +120,7 @@ extension NodeConfiguration.Draft {
         refuse(
             jaasName(listener, .plain),
             allowed: "org.apache.kafka.common.security.plain.PlainLoginModule required "
-                + "user_ann=\"…\"; with the password of each user of PLAIN")
+                + "user_ann=\"…\"; with the password of each SASL/PLAIN user")
     }
 
     private mutating func checkTokens(of listener: String) {
@@ -135,7 +135,7 @@ extension NodeConfiguration.Draft {
             }
             refuse(
                 "sasl.oauthbearer.jwks.endpoint.url",
-                allowed: "file:///… with the keys of who gives out tokens for the listener "
+                allowed: "file:///… with the token issuer's JWKS for the listener "
                     + "\(listener); or, for development, an option unsecuredValidator… in "
                     + jaasName(listener, .oauthBearer))
             return
@@ -143,19 +143,19 @@ extension NodeConfiguration.Draft {
         if !keys.hasPrefix("file:///") {
             refuse(
                 "sasl.oauthbearer.jwks.endpoint.url",
-                allowed: "file:///…: fetch the keys to a file, which is read anew when it changes")
+                allowed: "a file:///… URL. Download the JWKS to a file, which is reloaded when it changes")
         }
         if value("expected.issuer").isEmpty, value("allow.unverified.issuer") != "true" {
             refuse(
                 "sasl.oauthbearer.expected.issuer",
-                allowed: "set where tokens are taken, or sasl.oauthbearer.allow.unverified.issuer "
+                allowed: "set for OAUTHBEARER, unless sasl.oauthbearer.allow.unverified.issuer is "
                     + "true")
         }
         if value("expected.audience").isEmpty, value("allow.unverified.audience") != "true" {
             refuse(
                 "sasl.oauthbearer.expected.audience",
-                allowed: "set where tokens are taken, or "
-                    + "sasl.oauthbearer.allow.unverified.audience true")
+                allowed: "set for OAUTHBEARER, unless "
+                    + "sasl.oauthbearer.allow.unverified.audience is true")
         }
     }
 
@@ -172,8 +172,8 @@ extension NodeConfiguration.Draft {
         guard let mechanism = SASLMechanism(name: name) else {
             refuse(
                 setting,
-                allowed: "one of \(Self.mechanisms), by which nodes log in on the listener "
-                    + "\(listener); \(name) is not served")
+                allowed: "one of \(Self.mechanisms) for inter-node authentication on the listener "
+                    + "\(listener); \(name) is not supported")
             return
         }
         let isServed = listeners.contains { $0.listener == listener }
@@ -190,7 +190,7 @@ extension NodeConfiguration.Draft {
         where options[Identifier(option), default: ""].isEmpty {
             refuse(
                 jaasName(listener, mechanism),
-                allowed: "with \(option)=\"…\", by which this node logs in at others")
+                allowed: "an entry with \(option)=\"…\", which this node uses to authenticate to other nodes")
             return
         }
     }
@@ -202,7 +202,7 @@ extension NodeConfiguration.Draft {
         guard source.isEmpty, !options["unsecuredLoginStringClaim_sub", default: ""].isEmpty else {
             refuse(
                 setting,
-                allowed: "file:///… with the token by which this node logs in on the listener "
+                allowed: "file:///… with this node's token for the listener "
                     + "\(listener)")
             return
         }

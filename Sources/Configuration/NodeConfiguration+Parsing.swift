@@ -115,7 +115,7 @@ extension NodeConfiguration {
             if let new = values["node.id"], new != old {
                 problems.append(
                     SettingProblem(
-                        "broker.id", value: old, allowed: "the same as node.id, \(new), or left out"
+                        "broker.id", value: old, allowed: "the same as node.id, \(new), or unset"
                     ))
             }
             if values["node.id"] == nil { values["node.id"] = old }

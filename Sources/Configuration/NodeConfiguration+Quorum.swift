@@ -6,11 +6,11 @@ extension NodeConfiguration.Draft {
         let votersName = "controller.quorum.voters"
         for entry in settings.list(votersName) {
             guard let voter = StaticVoter(entry) else {
-                refuse(votersName, allowed: "id@host:port,…, unlike \(entry)")
+                refuse(votersName, allowed: "id@host:port,… (\(entry) is malformed)")
                 continue
             }
             if voters.contains(where: { $0.id == voter.id }) {
-                refuse(votersName, allowed: "without id \(voter.id.rawValue) twice")
+                refuse(votersName, allowed: "a list that contains id \(voter.id.rawValue) only once")
                 continue
             }
             voters.append(voter)
@@ -18,7 +18,7 @@ extension NodeConfiguration.Draft {
         let serversName = "controller.quorum.bootstrap.servers"
         for entry in settings.list(serversName) {
             guard let server = HostAndPort(controller: entry) else {
-                refuse(serversName, allowed: "host:port,…, unlike \(entry)")
+                refuse(serversName, allowed: "host:port,… (\(entry) is malformed)")
                 continue
             }
             bootstrapServers.append(server)
@@ -39,12 +39,12 @@ extension NodeConfiguration.Draft {
         if isController, own == nil {
             refuse(
                 votersName,
-                allowed: "with this node, \(nodeID.rawValue), as it is a controller")
+                allowed: "a list that includes node \(nodeID.rawValue), because this node is a controller")
         }
         if !isController, own != nil {
             refuse(
                 votersName,
-                allowed: "without this node, \(nodeID.rawValue), as it is no controller")
+                allowed: "a list without node \(nodeID.rawValue), because this node is not a controller")
         }
         guard isController, let own, let name = controllerListenerNames.first,
             let listener = listeners.first(where: { $0.listener == name }), listener.port != 0
@@ -53,7 +53,7 @@ extension NodeConfiguration.Draft {
         if own.address.port != listener.port, own.address.port != advertisedPort {
             warn(
                 votersName,
-                "names port \(own.address.port) for this node, whose listener \(name) has "
+                "lists port \(own.address.port) for this node, but its listener \(name) uses port "
                     + "\(listener.port)")
         }
     }

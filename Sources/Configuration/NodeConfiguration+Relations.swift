@@ -17,7 +17,7 @@ extension NodeConfiguration.Draft {
         }
         for name in ["log.retention.ms", "log.retention.minutes", "log.retention.hours"] {
             if let text = settings.fromFile[name], let value = Int(text), value == 0 || value < -1 {
-                refuse(name, allowed: "more than 0, or -1 for ever")
+                refuse(name, allowed: "more than 0, or -1 for no limit")
             }
         }
         let queued = settings.int("queued.max.request.bytes")
@@ -32,11 +32,11 @@ extension NodeConfiguration.Draft {
         {
             warn(
                 "min.insync.replicas",
-                "more than default.replication.factor: topics of default size refuse acks=all")
+                "exceeds default.replication.factor. Topics with the default factor will reject acks=all writes.")
         }
         let address = settings.text("http.listener") ?? ""
         if !address.isEmpty, HostAndPort(address, mayBeBlank: true) == nil {
-            refuse("http.listener", allowed: "host:port, or empty for none")
+            refuse("http.listener", allowed: "host:port, or empty to disable the endpoint")
         }
     }
 
@@ -95,7 +95,7 @@ extension NodeConfiguration.Draft {
         for (listener, principal) in nodePrincipals where !superUsers.contains(principal) {
             refuse(
                 "super.users",
-                allowed: "with \(principal), which is who nodes are to each other on the listener "
+                allowed: "a list that includes \(principal), the principal that nodes use on the listener "
                     + "\(listener); or set allow.everyone.if.no.acl.found=true")
             return
         }
@@ -123,18 +123,18 @@ extension NodeConfiguration.Draft {
     mutating func checkUnserved() {
         checkAuthorizer()
         if settings.flag("remote.log.storage.system.enable") {
-            refuse("remote.log.storage.system.enable", allowed: "false: tiering is not served yet")
+            refuse("remote.log.storage.system.enable", allowed: "false, because tiered storage is not supported yet")
         }
         for name in ["create.topic.policy.class.name", "alter.config.policy.class.name"]
         where settings.text(name) != nil {
-            refuse(name, allowed: "left out: policies are not served yet")
+            refuse(name, allowed: "unset, because policies are not supported yet")
         }
         // ACLs that were written for the principals of a custom builder would match other users, or none.
         for (name, value) in settings.fromFile.sorted(by: { $0.key < $1.key })
         where name.hasSuffix("principal.builder.class") && !value.isEmpty
             && !value.hasSuffix(".authenticator.DefaultKafkaPrincipalBuilder")
         {
-            refuse(name, allowed: "left out: custom principal builders are not supported")
+            refuse(name, allowed: "unset, because custom principal builders are not supported")
         }
     }
 }

@@ -14,8 +14,8 @@ extension NodeConfiguration {
         if isServed, tls.keys == nil {
             throw SettingProblem(
                 "ssl.keystore.location", value: nil,
-                allowed: "set, with or without listener.name.\(listener.lowercased())., as the "
-                    + "listener is encrypted")
+                allowed: "set, with or without the prefix listener.name.\(listener.lowercased())., because the "
+                    + "listener uses TLS")
         }
         let isAmongNodes =
             listener == interBrokerListener || controllerListenerNames.contains(listener)

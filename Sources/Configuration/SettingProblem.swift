@@ -64,7 +64,7 @@ public struct InvalidConfiguration: Error, Hashable, Sendable, CustomStringConve
     public let problems: [SettingProblem]
 
     public init(_ problems: [SettingProblem]) {
-        precondition(!problems.isEmpty, "a refusal has a reason")
+        precondition(!problems.isEmpty, "at least one problem is required")
         self.problems = problems
     }
 

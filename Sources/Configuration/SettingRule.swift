@@ -33,7 +33,7 @@ public enum SettingRule: Sendable {
         case .oneOf(let words), .oneOfAnyCase(let words):
             "one of \(words.joined(separator: ", "))"
         case .listOf(let words, let mayBeEmpty):
-            "made of \(words.joined(separator: ", "))" + (mayBeEmpty ? ", or empty" : ", not empty")
+            "containing only \(words.joined(separator: ", "))" + (mayBeEmpty ? ", or empty" : ", not empty")
         case .listOfNonEmpty: "without blank entries"
         case .notBlank: "not blank"
         case .throttledReplicas: "partition:broker,partition:broker,… or *"

@@ -7,8 +7,8 @@ extension Settings {
         "control.plane.listener.name": "use controller.listener.names",
         "delegation.token.master.key": "use delegation.token.secret.key",
         "host.name": "use listeners",
-        "inter.broker.protocol.version": "feature levels replace it",
-        "log.message.format.version": "record format 2 is the only one written",
+        "inter.broker.protocol.version": "use feature levels instead",
+        "log.message.format.version": "only record format v2 is written",
         "log.message.timestamp.difference.max.ms":
             "use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms",
         "port": "use listeners",
@@ -31,9 +31,9 @@ extension Settings {
         let prefixes = ["config.providers.", "rsm.config.", "rlmm.config.", "metrics.context."]
         if prefixes.contains(where: name.hasPrefix) { return .passedThrough }
         if name.hasPrefix("zookeeper.") {
-            return .unknown(hint: "there is no ZooKeeper any more")
+            return .unknown(hint: "ZooKeeper is no longer used")
         }
-        if let advice = gone[name] { return .unknown(hint: "it is gone, \(advice)") }
+        if let advice = gone[name] { return .unknown(hint: "removed in Kafka 4, \(advice)") }
         return .unknown(hint: nearest(to: name, in: broker).map { "did you mean \($0)?" })
     }
 

@@ -70,12 +70,12 @@ private struct Reader {
             guard isPEM else {
                 throw refuse(
                     key == nil ? "ssl.keystore.certificate.chain" : "ssl.keystore.key",
-                    "left out, or ssl.keystore.type PEM")
+                    "unset unless ssl.keystore.type is PEM")
             }
             guard path == nil else {
-                throw refuse("ssl.keystore.location", "left out where ssl.keystore.key is set")
+                throw refuse("ssl.keystore.location", "unset when ssl.keystore.key is set")
             }
-            guard let key else { throw refuse("ssl.keystore.key", "set with the certificates") }
+            guard let key else { throw refuse("ssl.keystore.key", "set with the certificate chain") }
             guard let chain else {
                 throw refuse("ssl.keystore.certificate.chain", "set with ssl.keystore.key")
             }
@@ -83,7 +83,7 @@ private struct Reader {
         }
         guard let path else {
             guard password == nil else {
-                throw refuse("ssl.keystore.location", "set where ssl.keystore.password is")
+                throw refuse("ssl.keystore.location", "set when ssl.keystore.password is set")
             }
             return nil
         }
@@ -91,12 +91,12 @@ private struct Reader {
             guard password == nil else {
                 throw refuse(
                     "ssl.keystore.password",
-                    "left out for PEM: the key's own password is ssl.key.password")
+                    "unset for PEM. Use ssl.key.password for an encrypted key")
             }
             return .pemFile(path, password: keyPassword)
         }
         guard password != nil else {
-            throw refuse("ssl.keystore.password", "set where ssl.keystore.location is")
+            throw refuse("ssl.keystore.password", "set when ssl.keystore.location is set")
         }
         return .pkcs12File(path, password: password)
     }
@@ -106,19 +106,19 @@ private struct Reader {
         let (path, password) = (value("ssl.truststore.location"), value("ssl.truststore.password"))
         let certificates = value("ssl.truststore.certificates")
         if certificates != nil, !isPEM {
-            throw refuse("ssl.truststore.certificates", "left out, or ssl.truststore.type PEM")
+            throw refuse("ssl.truststore.certificates", "unset unless ssl.truststore.type is PEM")
         }
         if certificates != nil, path != nil {
             throw refuse(
-                "ssl.truststore.location", "left out where ssl.truststore.certificates is set")
+                "ssl.truststore.location", "unset when ssl.truststore.certificates is set")
         }
         if password != nil, isPEM {
-            throw refuse("ssl.truststore.password", "left out for PEM")
+            throw refuse("ssl.truststore.password", "unset for PEM")
         }
         if let certificates { return .pemText(certificates, password: nil) }
         guard let path else {
             guard password == nil else {
-                throw refuse("ssl.truststore.location", "set where ssl.truststore.password is")
+                throw refuse("ssl.truststore.location", "set when ssl.truststore.password is set")
             }
             return nil
         }
@@ -155,7 +155,7 @@ private struct Reader {
         case "": return false
         case "https": return true
         case let other:
-            throw SettingProblem(name, value: other, allowed: "https, or empty for no check")
+            throw SettingProblem(name, value: other, allowed: "https, or empty to disable host name verification")
         }
     }
 
@@ -166,7 +166,7 @@ private struct Reader {
         ]
         for name in ["ssl.engine.factory.class", "ssl.provider"] {
             if let found = value(name), !defaults.contains(found) {
-                throw SettingProblem(name, value: found, allowed: "left out: TLS is OpenSSL's here")
+                throw SettingProblem(name, value: found, allowed: "unset, because Martlet uses OpenSSL")
             }
         }
     }

@@ -50,7 +50,7 @@ extension TopicConfiguration {
         /// Returns a throttled replica list. These two settings have no broker-level default.
         func throttled(_ name: String) -> ThrottledReplicas {
             guard let setting = Settings.topic(name) else {
-                preconditionFailure("\(name) is a topic's setting")
+                preconditionFailure("\(name) must be a topic setting")
             }
             guard let own = overrides[name].flatMap(setting.kind.canonical),
                 setting.rule.isSatisfied(by: own)
@@ -60,7 +60,7 @@ extension TopicConfiguration {
 
         func text(_ name: String) -> String {
             guard let setting = Settings.topic(name), let brokerName = setting.brokerName else {
-                preconditionFailure("\(name) is a topic's setting with a broker's default")
+                preconditionFailure("\(name) must be a topic setting with a broker default")
             }
             if let own = overrides[name].flatMap(setting.kind.canonical),
                 setting.rule.isSatisfied(by: own)
@@ -68,14 +68,14 @@ extension TopicConfiguration {
                 return own
             }
             guard let value = broker.text(brokerName) else {
-                preconditionFailure("\(brokerName) has a default")
+                preconditionFailure("\(brokerName) must have a default")
             }
             return value
         }
 
         func int(_ name: String) -> Int {
             guard let value = Int(text(name)) else {
-                preconditionFailure("\(name) is a whole number")
+                preconditionFailure("\(name) must be an integer")
             }
             return value
         }

@@ -1,7 +1,7 @@
 internal import Metadata
 internal import Model
 
-/// The heartbeat state of each broker, like Kafka's `BrokerHeartbeatManager`. The active controller keeps it in memory
+/// The heartbeat state of each broker, like Kafka's class of the same name. The active controller keeps it in memory
 /// only and discards it when it loses leadership.
 ///
 /// Only a broker's own missing heartbeats cause it to be fenced (decision 0004). An unfenced broker has a deadline: its

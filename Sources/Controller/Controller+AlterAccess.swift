@@ -67,7 +67,7 @@ extension Controller {
         guard records.count > recordsMax else { return }
         throw ControllerError(
             .policyViolation,
-            "Cannot change more than \(recordsMax) access rules in a single operation.")
+            "Cannot change more than \(recordsMax) ACLs in a single operation.")
     }
 
     private static func fault(in rule: AccessRule) -> String? {
@@ -82,7 +82,7 @@ extension Controller {
         }
         if rule.host.isEmpty { return "Host pattern cannot be null or empty" }
         if rule.host.text.contains("/"), AddressRange(rule.host.text) == nil {
-            return "Invalid host pattern: \(rule.host) is no network such as 10.0.0.0/8"
+            return "Invalid host pattern: \(rule.host) is not a CIDR range such as 10.0.0.0/8"
         }
         let parts = rule.principal.utf8.split(separator: UInt8(ascii: ":"), maxSplits: 1)
         guard parts.count == 2 else {

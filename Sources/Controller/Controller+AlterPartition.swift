@@ -71,7 +71,7 @@ extension Controller {
         change.recoveryState = LeaderRecoveryState(rawValue: alteration.recoveryState) ?? .recovered
         draft.append(change)
         guard let after = draft.image.partition(key) else {
-            preconditionFailure("a change does not remove a partition")
+            preconditionFailure("an ISR change must not remove the partition")
         }
         // A handover or a completed reassignment moved the leadership, so the requesting broker must step down.
         guard after.leader == leader, after.leaderEpoch == alteration.leaderEpoch else {
@@ -95,7 +95,7 @@ extension Controller {
             return ControllerError(.fencedLeaderEpoch)
         }
         if leader != partition.leader {
-            return ControllerError(.invalidRequest, "The sender does not lead the partition")
+            return ControllerError(.invalidRequest, "The sender is not the partition leader")
         }
         if alteration.partitionEpoch < partition.partitionEpoch {
             return ControllerError(.invalidUpdateVersion)
@@ -113,20 +113,20 @@ extension Controller {
         let isr = alteration.isr.map(\.broker)
         for (index, broker) in isr.enumerated() {
             if !partition.replicas.contains(broker) || isr[..<index].contains(broker) {
-                return invalid("The new ISR is no subset of the replicas")
+                return invalid("The new ISR contains a duplicate or a broker that is not a replica")
             }
         }
         if !isr.contains(leader), isr.isEmpty || !isr.allSatisfy(partition.isr.contains) {
-            return invalid("The leader leaves the ISR to others who are not in it")
+            return invalid("An ISR without the leader must be a non-empty subset of the current ISR")
         }
         guard let state = LeaderRecoveryState(rawValue: alteration.recoveryState) else {
             return invalid("Unknown leader recovery state")
         }
         if state == .recovering, isr.count > 1 {
-            return invalid("A recovering leader is alone in its ISR")
+            return invalid("The ISR must contain only the leader while the leader is recovering")
         }
         if state == .recovering, partition.recoveryState == .recovered {
-            return invalid("A recovered leader does not recover again")
+            return invalid("The leader recovery state cannot change from RECOVERED to RECOVERING")
         }
         return nil
     }
@@ -139,11 +139,11 @@ extension Controller {
         where !draft.image.isEligible(member.broker, epoch: member.epoch) {
             return ControllerError(
                 .ineligibleReplica,
-                "Broker \(member.broker.rawValue) is fenced, shutting down, or another incarnation")
+                "Broker \(member.broker.rawValue) is fenced, is shutting down, or has another broker epoch")
         }
         let isr = alteration.isr.map(\.broker)
         if !isr.contains(leader), !isr.contains(where: { draft.isAcceptable($0, for: partition) }) {
-            return ControllerError(.ineligibleReplica, "No other member of the ISR can lead")
+            return ControllerError(.ineligibleReplica, "No other ISR member can become leader")
         }
         return nil
     }

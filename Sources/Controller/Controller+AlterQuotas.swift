@@ -66,7 +66,7 @@ extension Controller {
         }
         guard Set(types).count == types.count else {
             throw ControllerError(
-                .invalidRequest, "Invalid quota entity, it names a type more than once")
+                .invalidRequest, "The quota entity contains a duplicate entity type")
         }
         let isAddress = types.contains(QuotaEntity.address)
         guard !isAddress || types.count == 1 else {
@@ -81,7 +81,7 @@ extension Controller {
             !InternetAddress.isInDigits(name.text),
             alteration.limits.contains(where: { $0.value != nil })
         {
-            throw ControllerError(.invalidRequest, "\(name) is not an IP address in digits.")
+            throw ControllerError(.invalidRequest, "\(name) is not a numeric IP address.")
         }
         for (key, value) in alteration.limits { try check(key, value, ofAddress: isAddress) }
         guard Set(alteration.limits.map(\.key)).count == alteration.limits.count else {

@@ -82,12 +82,12 @@ extension Controller {
                 let amount = record.iterations < allowed.lowerBound ? "few" : "many"
                 throw ControllerError(
                     .unacceptableCredential,
-                    "Too \(amount) iterations: \(record.iterations), and \(allowed.lowerBound) to "
-                        + "\(allowed.upperBound) are allowed")
+                    "Too \(amount) iterations: \(record.iterations). The allowed range is "
+                    + "\(allowed.lowerBound) to \(allowed.upperBound).")
             }
             guard record.salt.count <= Self.saltCountMax else {
                 throw ControllerError(
-                    .unacceptableCredential, "A salt has \(Self.saltCountMax) bytes at most")
+                    .unacceptableCredential, "The salt must not exceed \(Self.saltCountMax) bytes")
             }
         }
     }

@@ -59,7 +59,7 @@ extension Controller {
 
     private func fenceSilent(_ broker: BrokerID) -> ControllerResult<Occasion> {
         guard let registration = image.broker(broker) else {
-            preconditionFailure("liveness follows the registrations")
+            preconditionFailure("a broker with heartbeat state must be registered")
         }
         var draft = draft
         draft.fence(registration)

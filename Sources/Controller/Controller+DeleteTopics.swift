@@ -89,7 +89,7 @@ extension Controller {
         guard !meant.isRepeated(found.id) else {
             return TopicDeletion(
                 name: found.name, id: found.id,
-                error: ControllerError(.invalidRequest, "The topic is named more than once."))
+                error: ControllerError(.invalidRequest, "The request lists the topic more than once."))
         }
         guard isWithinQuota(found.partitionCount) else {
             return TopicDeletion(name: found.name, id: found.id, error: Self.quotaExceeded)

@@ -25,17 +25,17 @@ extension Controller {
             }
             guard case .partition(let key)? = changes.last else { continue }
             if let violation = next.partition(key)?.violation {
-                throw wrong("breaks an invariant of partition \(key): \(violation)")
+                throw wrong("violate an invariant of partition \(key): \(violation)")
             }
         }
         if let key = partitionCountingOnFenced(after: records, in: next) {
-            throw wrong("has partition \(key) count on a fenced broker")
+            throw wrong("would leave the ISR of partition \(key) with a fenced broker")
         }
         return CheckedRecords(records: records, changes: changes, image: next)
     }
 
     private func wrong(_ reason: String) -> ControllerError {
-        ControllerError(.unknownServerError, "The controller's decision \(reason)")
+        ControllerError(.unknownServerError, "The controller generated records that \(reason)")
     }
 
     /// Returns a partition whose new ISR contains a fenced broker. A fenced broker may only be the last ISR member of a

@@ -121,7 +121,7 @@ extension Controller {
             throw ControllerError(
                 .invalidReplicaAssignment,
                 "Unable to revert partition assignment for \(name.topic):\(name.partition) because "
-                    + "none of the former replicas can lead it now.")
+                    + "none of the original replicas can become its leader now.")
         }
         change.reassign(to: before, adding: [], removing: []) { _ in .unassigned }
     }

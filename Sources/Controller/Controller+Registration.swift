@@ -195,7 +195,7 @@ extension Controller {
     }
 
     var notActive: ControllerError {
-        ControllerError(.notController, "The active controller is another one")
+        ControllerError(.notController, "This node is not the active controller")
     }
 
     /// Returns the broker's registration, or throws STALE_BROKER_EPOCH if it is missing or has another epoch.

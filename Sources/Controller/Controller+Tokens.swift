@@ -43,10 +43,10 @@ extension Controller {
         try requireTokens()
         let names = [token.owner, token.requester] + token.renewers
         guard names.reduce(0, { $0 + $1.utf8.count }) <= Self.tokenNamesMax else {
-            throw ControllerError(.policyViolation, "Too many renewers for one token")
+            throw ControllerError(.policyViolation, "The token has too many renewers")
         }
         guard !hasTooManyTokens(token.requester) else {
-            throw ControllerError(.policyViolation, "Too many tokens of one requester")
+            throw ControllerError(.policyViolation, "The requester has too many delegation tokens")
         }
         let longest = settings.broker.duration("delegation.token.max.lifetime.ms")
         let end = now + min(token.lifetime ?? longest, longest)

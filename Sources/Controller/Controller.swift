@@ -82,7 +82,7 @@ extension Controller {
 
     /// Discards all metadata before a snapshot is loaded.
     public mutating func reset() {
-        precondition(active == nil, "an active controller is ahead of every snapshot")
+        precondition(active == nil, "an active controller must not load a snapshot")
         log = MetadataReplay()
         image = MetadataImage()
         refreshSettings()
@@ -100,7 +100,7 @@ extension Controller {
     public mutating func becomeActive(
         term: Term, now: Instant, bootstrap: [MetadataRecord]
     ) -> [MetadataRecord] {
-        precondition(active == nil, "a controller becomes active once in a term")
+        precondition(active == nil, "the controller must not already be active")
         var records: [MetadataRecord] = []
         if log.isInTransaction {
             // The previous controller left a metadata transaction open.
@@ -131,7 +131,7 @@ extension Controller {
     public mutating func accept(
         _ decision: CheckedRecords, endingAt position: MetadataPosition, now: Instant
     ) {
-        precondition(active != nil, "only an active controller decides")
+        precondition(active != nil, "only the active controller may accept records")
         guard !decision.records.isEmpty else { return }
         image = decision.image
         for change in decision.changes { note(change, at: position.lastOffset, now: now) }

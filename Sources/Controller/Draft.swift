@@ -20,7 +20,7 @@ struct Draft {
         do throws(ReplayError) {
             try image.apply(record)
         } catch {
-            preconditionFailure("a decision that cannot be replayed is wrong: \(error)")
+            preconditionFailure("the controller generated a record that cannot be replayed: \(error)")
         }
         records.append(record)
     }

@@ -22,7 +22,7 @@ struct PartitionRules: Sendable {
     let minInSync: Int
 }
 
-/// A builder for one `PartitionChangeRecord`, like Kafka's `PartitionChangeBuilder`. The caller sets the target state
+/// A builder for one `PartitionChangeRecord`, like Kafka's class of the same name. The caller sets the target state
 /// and then calls `record`.
 ///
 /// The order of the steps matters: `record` completes a finished reassignment, computes the ELR, elects a leader, and
@@ -88,7 +88,7 @@ struct PartitionChange {
         chooseEligible()
         let leader = elect()
         if !rules.hasEligibleLeaderReplicas, isr.isEmpty {
-            precondition(leader == nil, "who is elected is in the ISR")
+            precondition(leader == nil, "an elected leader must be in the ISR")
             // With ELR disabled, the last ISR member stays, so that it can be elected when it returns.
             isr = partition.isr
         }

@@ -64,8 +64,8 @@ struct ReplicaPlacer {
 
     /// Returns the replicas of the next partition, with the preferred leader first.
     mutating func place(replicationFactor: Int) -> [BrokerID] {
-        precondition(fault(replicationFactor: replicationFactor) == nil, "there are enough brokers")
-        precondition(replicationFactor > 0, "a partition has a replica")
+        precondition(fault(replicationFactor: replicationFactor) == nil, "placement needs enough brokers")
+        precondition(replicationFactor > 0, "the replication factor must be positive")
         var lead = start
         while racks[lead].unfenced.isEmpty { lead = (lead + 1) % racks.count }
         start = (start + 1) % racks.count

@@ -6,7 +6,7 @@ public enum CoordinatedKey {
     /// Returns the partition for `key`, as Kafka computes it: the absolute value of Java's `String.hashCode()` modulo
     /// the partition count. A hash of `Int32.min` counts as 0.
     public static func partition(of key: Identifier, among count: Int) -> Int32 {
-        precondition(count > 0, "the topic has partitions")
+        precondition(count > 0, "the partition count must be positive")
         let hash = hash(of: key)
         return (hash == .min ? 0 : abs(hash)) % Int32(count)
     }

@@ -7,7 +7,7 @@ public struct CryptographyError: Error, CustomStringConvertible {
     /// The standard name of the operation.
     public let operation: String
 
-    public var description: String { "OpenSSL refused \(operation)" }
+    public var description: String { "OpenSSL failed to compute \(operation)" }
 }
 
 /// A SHA-2 hash function (FIPS 180-4), with the HMAC and PBKDF2 constructions based on it.

@@ -33,7 +33,7 @@ extension ScramMechanism {
 extension SharedBytes {
     /// Returns the bytewise XOR of two sequences of equal length.
     fileprivate func combined(with other: SharedBytes) -> SharedBytes {
-        precondition(count == other.count, "hashes of one function have one length")
+        precondition(count == other.count, "XOR requires inputs of equal length")
         return SharedBytes((0..<count).map { self[$0] ^ other[$0] })
     }
 }

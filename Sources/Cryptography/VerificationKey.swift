@@ -111,7 +111,7 @@ private enum DER {
         } else if count < 0x100 {
             writer.uint16(0x8100 | UInt16(count))
         } else {
-            precondition(count <= UInt16.max, "keys are shorter")
+            precondition(count <= UInt16.max, "a DER item must not exceed 65,535 bytes")
             writer.integer(UInt8(0x82))
             writer.uint16(UInt16(count))
         }

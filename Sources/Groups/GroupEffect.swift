@@ -3,7 +3,7 @@ public import Coordination
 public import InternalRecords
 public import Model
 
-/// An action that the group coordinator's state machine asks its driver to perform. Effects are performed in order.
+/// An action that the group coordinator's state machine returns for its driver to perform. Effects run in order.
 public enum GroupEffect: Equatable, Sendable {
     /// Sends the response to a request.
     case reply(Ticket, GroupReply)

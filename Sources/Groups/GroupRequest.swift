@@ -37,7 +37,7 @@ public struct JoinRequest: Equatable, Sendable {
     public var reason: String?
     /// True if the client handles MEMBER_ID_REQUIRED by rejoining with the assigned ID (KIP-394).
     public var takesMemberID = false
-    /// True if the client, as group leader, supports being told to skip the assignment (KIP-814).
+    /// True if the client, as group leader, supports the SkipAssignment flag of the response (KIP-814).
     public var skipsAssignment = false
 
     public init(_ groupID: Identifier) { self.groupID = groupID }

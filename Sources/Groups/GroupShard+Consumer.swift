@@ -145,7 +145,7 @@ extension GroupShard {
         }
         if let old = classic[id] { return try upgrade(old, turn) }
         guard groupCount < groupsMax else {
-            throw ConsumerFault(.groupMaxSizeReached, "There are too many groups.")
+            throw ConsumerFault(.groupMaxSizeReached, "The coordinator has reached its group limit.")
         }
         return ConsumerDraft(ConsumerGroup(id: id))
     }
@@ -160,7 +160,7 @@ extension GroupShard {
             let known = draft.group.staticMembers[instance], known != id
         {
             guard request.isJoining else {
-                throw ConsumerFault(.fencedInstanceId, "The instance id has another member id.")
+                throw ConsumerFault(.fencedInstanceId, "The instance id belongs to another member.")
             }
             guard let old = draft.group.members[known], old.isAway || old.classic != nil
             else {

@@ -63,7 +63,8 @@ extension ConsumerDraft {
                 let assigned = ConsumerMember.partitions(in: classic.assignment, image)
             else {
                 throw ConsumerFault(
-                    .groupIdNotFound, "What member \(classic.id) says cannot be read.")
+                    .groupIdNotFound, "The classic group cannot be upgraded. The subscription or assignment "
+                    + "of member \(classic.id) cannot be decoded.")
             }
             var member = ConsumerMember(id: classic.id)
             member.instanceID = classic.instanceID
@@ -121,7 +122,7 @@ extension ConsumerMember {
         do {
             try assignment.encode(to: &writer, version: version)
         } catch {
-            preconditionFailure("names of topics are short: \(error)")
+            preconditionFailure("topic names must fit in a protocol string: \(error)")
         }
         return writer.finish()
     }

@@ -29,7 +29,7 @@ extension GroupShard {
                 ClassicGroup.subscription(in: $0.metadata)
             })
         else {
-            throw ConsumerFault(.inconsistentGroupProtocol, "No assignor is shared.")
+            throw ConsumerFault(.inconsistentGroupProtocol, "The member's protocols are incompatible with the group.")
         }
         var draft = ConsumerDraft(group)
         let isReplaced: Bool
@@ -143,7 +143,7 @@ extension GroupShard {
                 // An admin client removes members of either protocol.
                 let member = try group.member(MemberClaim(id, instanceID: request.instanceID))
                 guard !gone.contains(member.id) else {
-                    throw ConsumerFault(.unknownMemberId, "It has left already.")
+                    throw ConsumerFault(.unknownMemberId, "The member has already left the group.")
                 }
                 gone.append(member.id)
                 reason = request.reason

@@ -101,7 +101,7 @@ extension GroupShard {
             throw ConsumerFault(.groupIdNotFound, "Share group \(id) not found.")
         }
         guard groupCount < groupsMax else {
-            throw ConsumerFault(.groupMaxSizeReached, "There are too many groups.")
+            throw ConsumerFault(.groupMaxSizeReached, "The coordinator has reached its group limit.")
         }
         return shares.begin(id, at: time)
     }

@@ -39,11 +39,11 @@ extension GroupShard {
             ? draft.group.topology.map { TopologyPlan($0, image) }
             : streams.plan(of: id, image, at: turn.now)
         guard let plan = known else {
-            throw ConsumerFault(.invalidRequest, "The group has no topology. Join again.")
+            throw ConsumerFault(.invalidRequest, "The group has no topology. The member must rejoin.")
         }
         let before = draft.group.members[request.memberID]
         // Do not validate tasks that the coordinator assigned. Their partitions may no longer exist, in which case the
-        // member is asked to revoke them.
+        // member must revoke them.
         let given = before?.assigned.union(before?.revoking ?? StreamsTasks())
         try plan.check(request.owned?.subtracting(given ?? StreamsTasks()))
         var member = before ?? StreamsMember(id: request.memberID)
@@ -108,7 +108,7 @@ extension GroupShard {
         }
         if let old { return StreamsDraft(StreamsGroup(id: id), after: [old.tombstone]) }
         guard groupCount < groupsMax else {
-            throw ConsumerFault(.groupMaxSizeReached, "There are too many groups.")
+            throw ConsumerFault(.groupMaxSizeReached, "The coordinator has reached its group limit.")
         }
         return StreamsDraft(StreamsGroup(id: id))
     }
@@ -123,7 +123,7 @@ extension GroupShard {
             let known = draft.group.staticMembers[instance], known != id
         {
             guard request.isJoining else {
-                throw ConsumerFault(.fencedInstanceId, "The instance id has another member id.")
+                throw ConsumerFault(.fencedInstanceId, "The instance id belongs to another member.")
             }
             guard let old = draft.group.members[known], old.isAway else {
                 throw ConsumerFault(
@@ -200,7 +200,7 @@ extension GroupShard {
                 throw ConsumerFault(.unknownMemberId, "Instance id \(instance) is unknown.")
             }
             guard known == request.memberID else {
-                throw ConsumerFault(.fencedInstanceId, "The instance id has another member id.")
+                throw ConsumerFault(.fencedInstanceId, "The instance id belongs to another member.")
             }
         }
         guard let member = group.members[request.memberID] else {

@@ -3,8 +3,8 @@ public import InternalRecords
 public import Metadata
 public import Model
 
-/// The state machine for the groups and committed offsets of one `__consumer_offsets` partition. Kafka's equivalent is
-/// `GroupCoordinatorShard`.
+/// The state machine for the groups and committed offsets of one `__consumer_offsets` partition. Kafka's class
+/// has the same name.
 ///
 /// Each event has a method that returns the effects to perform, in order. The shard never reads a clock or blocks. The
 /// driver passes `now` with each event and calls `timePassed` at `nextDeadline`.

@@ -22,18 +22,18 @@ public struct Rebalance: Equatable, Sendable {
         public var text: String {
             switch self {
             case .memberJoined: "a member joined"
-            case .memberRejoined: "a member joined again"
-            case .leaderRejoined: "the leader joined again"
+            case .memberRejoined: "a member rejoined"
+            case .leaderRejoined: "the group leader rejoined"
             case .subscriptionChanged: "a member's subscription changed"
             case .memberReplaced: "a static member was replaced"
             case .memberLeft(let reason): "a member left" + (reason.map { ": \($0)" } ?? "")
-            case .sessionExpired: "a member was silent for its session"
+            case .sessionExpired: "a member's session timed out"
             case .assignmentNotFetched: "a member did not fetch its assignment"
             case .assignmentNotStored: "the assignment could not be stored"
             case .groupTooLarge: "the group is larger than group.max.size"
-            case .topicsChanged: "the topics subscribed to changed"
+            case .topicsChanged: "the subscribed topics changed"
             case .protocolChanged: "the group changed its protocol"
-            case .partitionsNotRevoked: "a member did not give up its partitions in time"
+            case .partitionsNotRevoked: "a member did not revoke its partitions in time"
             }
         }
     }

@@ -15,7 +15,7 @@ enum Framed {
 
     static func key(_ key: some RecordMessage) throws(EncodeError) -> SharedBytes {
         guard let number = type(of: key).recordType else {
-            preconditionFailure("a record's key has a type")
+            preconditionFailure("a record key must have a record type")
         }
         var writer = ByteWriter(capacity: 64)
         writer.int16(number)

@@ -60,27 +60,27 @@ extension LogError: CustomStringConvertible {
     public var description: String {
         switch self {
         case .offsetOutOfRange(let asked, let start, let end):
-            "offset \(asked.rawValue) is outside the log, which is \(start.rawValue) to \(end.rawValue)"
+            "offset \(asked.rawValue) is outside the log's range \(start.rawValue) to \(end.rawValue)"
         case .unexpectedOffset(let expected, let found):
-            "the log continues at offset \(expected.rawValue), not at \(found.rawValue)"
+            "expected offset \(expected.rawValue), but found \(found.rawValue)"
         case .epochGoesBack(let last, let found):
-            "leader epoch \(found.rawValue) after \(last.rawValue)"
+            "leader epoch \(found.rawValue) is older than the log's latest epoch \(last.rawValue)"
         case .unexpectedEpoch(let epoch, let offset):
-            "a batch at \(offset.rawValue) of another epoch, \(epoch.rawValue)"
+            "the batch at offset \(offset.rawValue) has unexpected leader epoch \(epoch.rawValue)"
         case .corruptBatch(let fault): "corrupt batch: \(fault)"
-        case .producer(let error): "producer: \(error)"
+        case .producer(let error): "producer state validation failed: \(error)"
         case .batchTooLarge(let size, let limit):
-            "a batch of \(size) bytes does not fit a segment of \(limit)"
+            "a batch of \(size) bytes exceeds the segment size limit of \(limit) bytes"
         case .file(let error): error.description
         case .corruptFile(let path, let reason): "\(path): \(reason)"
         case .oldFormat(let path):
-            "\(path) holds records as Kafka wrote them before version 0.11, which are not read: the log stays "
-                + "offline, and its files as they are"
+            "\(path) uses message format v0 or v1 (before Kafka 0.11), which is not supported. The log stays "
+                + "offline and its files are unchanged"
         case .hole(let hole):
-            "\(hole.path) is damaged from byte \(hole.position) on, and records follow"
+            "\(hole.path) is corrupt at byte \(hole.position), and valid records follow"
         case .topicIDMismatch(let path, let found, let expected):
-            "\(path) holds topic id \(found), not \(expected): it is of a deleted topic of this name"
-        case .damagedTail(let path): "\(path): a failed write could not be undone"
+            "\(path) holds topic id \(found), not \(expected). It belongs to a deleted topic of the same name"
+        case .damagedTail(let path): "\(path): the partial data of a failed write could not be truncated"
         case .closed: "the log is closed"
         }
     }

@@ -29,7 +29,7 @@ public enum BootstrapRecords {
     /// Returns a `FeatureLevelRecord` for each level. `kraft.version` is not allowed, because the Raft layer stores it.
     public static func records(for levels: [(name: String, level: Int16)]) -> [MetadataRecord] {
         levels.map { name, level in
-            precondition(name != FeatureName.kraftVersion, "the quorum keeps kraft.version")
+            precondition(name != FeatureName.kraftVersion, "only the Raft layer stores kraft.version")
             var record = FeatureLevelRecord()
             record.name = name
             record.featureLevel = level

@@ -3,7 +3,7 @@ public import Model
 /// The changes between two metadata images, which let a broker process only the affected resources. Kafka's class has
 /// the same name.
 ///
-/// Build it while applying records: `delta.note(image.apply(record))`. All collections are sorted.
+/// Build it by passing the result of each `MetadataImage.apply` to it. All collections are sorted.
 public struct MetadataDelta: Sendable {
     /// The image before the changes.
     public let before: MetadataImage
@@ -87,12 +87,12 @@ public struct MetadataDelta: Sendable {
     ) throws(E) {
         for (id, numbers) in topics {
             guard let topic = after.topics[id] else {
-                preconditionFailure("a topic that still exists")
+                preconditionFailure("a changed topic must exist in the new image")
             }
             let earlier = before.topics[id]
             for number in numbers.elements {
                 guard let partition = topic.partitions[number] else {
-                    preconditionFailure("partitions do not go while their topic stays")
+                    preconditionFailure("a changed partition must exist in the new image")
                 }
                 try body(
                     PartitionChange(

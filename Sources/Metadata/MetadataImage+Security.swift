@@ -26,7 +26,7 @@ extension MetadataImage {
         case .removeDelegationToken(let record):
             delegationTokens.remove(record.tokenID)
             return .delegationTokens
-        default: preconditionFailure("only records of security come here")
+        default: preconditionFailure("expected an ACL, SCRAM, quota or delegation token record")
         }
     }
 

@@ -1,7 +1,7 @@
 public import InternalRecords
 
 /// A replayer that applies the metadata log batch by batch and tracks the image to publish, like Kafka's
-/// `MetadataBatchLoader`.
+/// class of the same name.
 ///
 /// Records in a metadata transaction (KIP-868) are applied immediately but published only when the transaction ends. An
 /// abort restores the image from before the transaction, which is cheap because images share structure.

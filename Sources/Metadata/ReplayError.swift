@@ -24,11 +24,11 @@ public enum ReplayError: Error, Hashable, Sendable {
 extension ReplayError: CustomStringConvertible {
     public var description: String {
         switch self {
-        case .topicExists(let name, let id): "topic \(name) or id \(id) exists already"
+        case .topicExists(let name, let id): "topic \(name) or id \(id) already exists"
         case .unknownTopic(let id): "no topic has the id \(id)"
-        case .unknownTopicName(let name): "no topic is called \(name)"
+        case .unknownTopicName(let name): "topic \(name) does not exist"
         case .unknownPartition(let key): "partition \(key) does not exist"
-        case .invalidPartitionNumber(let key): "partition \(key) has no valid number"
+        case .invalidPartitionNumber(let key): "partition \(key) has an invalid index"
         case .unknownBroker(let id): "broker \(id.rawValue) is not registered"
         case .wrongBrokerEpoch(let id, let have, let told):
             "broker \(id.rawValue) has the epoch \(have.rawValue), not \(told.rawValue)"
@@ -41,8 +41,8 @@ extension ReplayError: CustomStringConvertible {
         case .invalidFeatureRange(let name, let from, let to):
             "feature \(name) has the empty range \(from) to \(to)"
         case .invalidChange(let id, let change):
-            "the registration of broker \(id.rawValue) has the unknown change \(change)"
-        case .misplacedTransaction: "a metadata transaction begins or ends out of place"
+            "the registration of broker \(id.rawValue) has the invalid change value \(change)"
+        case .misplacedTransaction: "a metadata transaction is nested, or ends without having begun"
         }
     }
 }

@@ -9,7 +9,7 @@ public struct EvenShare: Equatable, Sendable {
     ///   - counts: the number of items that each member already has, which may exceed its quota.
     /// - Precondition: `counts` is not empty.
     public init(of total: Int, having counts: [Int]) {
-        precondition(!counts.isEmpty, "somebody takes")
+        precondition(!counts.isEmpty, "at least one member is required")
         let (each, extra) = total.quotientAndRemainder(dividingBy: counts.count)
         self.each = each
         self.extra = max(extra - counts.count { $0 > each }, 0)

@@ -16,7 +16,7 @@ struct FileRange {
 
     /// Returns the range that remains after `taken` bytes, or nil if nothing remains.
     func without(_ taken: Int, _ isUnit: Bool) -> FileRange? {
-        precondition(taken <= count, "no more than the piece")
+        precondition(taken <= count, "cannot advance past the end of the file region")
         guard taken < count else { return nil }
         let next = offset + Int64(taken)
         return FileRange(
@@ -46,7 +46,7 @@ struct FileRange {
             guard bytes.count == size else { return .empty }
             guard let whole = check.wholeBytes(bytes) else {
                 throw FileError(
-                    .failed, operation: "read", path: path, reason: "damaged at \(begin)")
+                    .failed, operation: "read", path: path, reason: "corrupt data at byte \(begin)")
             }
             checked(begin..<begin + Int64(whole))
             // The receiver ignores a truncated unit at the end of the region, so it can be sent unverified.

@@ -74,7 +74,7 @@ struct FrameReader {
         var size = 0
         if storage != nil {
             growIfFull()
-            guard let storage else { preconditionFailure("the block of the frame is there") }
+            guard let storage else { preconditionFailure("an incomplete frame must have a buffer") }
             let room = storage.capacity - filled
             unsafe parts[0] = iovec(
                 iov_base: storage.unsafeMutableBytes.baseAddress.map { unsafe $0 + filled },

@@ -25,7 +25,7 @@ public final class LinuxTransport: Transport {
         host: String, port: UInt16, options: SocketOptions, on loop: any Loop,
         handler: any ConnectionHandler
     ) -> any Connection {
-        precondition(loop.isCurrent, "a connection is made on its loop")
+        precondition(loop.isCurrent, "connect must be called on the connection's event loop")
         let attempt = ConnectAttempt(
             host: host, port: port,
             deadline: loop.now + min(options.connectTimeout, TCPConnection.waitMax))

@@ -13,7 +13,7 @@ final class NetworkServices: Sendable {
 
     func network(of loop: any Loop) -> LoopNetwork {
         guard let loop = loop as? EpollLoop else {
-            preconditionFailure("connections of Linux live on loops of Linux")
+            preconditionFailure("LinuxTransport requires an EpollLoop")
         }
         return networks.withLock { networks in
             if let network = networks[ObjectIdentifier(loop)] { return network }

@@ -66,7 +66,7 @@ final class LoadedTLS: @unchecked Sendable {
         let keys = try StoreSource.read(settings.keys)
         let trusted = try StoreSource.read(settings.trusted)
         guard let context = unsafe ctls_make_context() else {
-            throw TLSError("OpenSSL has no memory for TLS")
+            throw TLSError("OpenSSL could not allocate a TLS context")
         }
         unsafe self.context = context
         self.settings = settings
@@ -79,8 +79,9 @@ final class LoadedTLS: @unchecked Sendable {
         try setLanguage()
         if settings.believesItself, unsafe ctls_believes_itself(context) == 0 {
             throw TLSError(
-                "ssl.truststore: it does not believe the own certificate, so nodes of the same "
-                    + "settings would refuse each other: it needs the authority that has signed it")
+                "ssl.truststore: the trust store does not trust this node's own certificate, so "
+                    + "nodes with these settings would reject each other. Add the CA that signed "
+                    + "the certificate to the trust store.")
         }
     }
 
@@ -97,7 +98,7 @@ final class LoadedTLS: @unchecked Sendable {
         }
         guard isTaken != 0 else {
             throw source.refusal(
-                "ssl.keystore", "a private key and its certificates, and the right password")
+                "ssl.keystore", "a private key and its certificate chain")
         }
     }
 
@@ -114,7 +115,7 @@ final class LoadedTLS: @unchecked Sendable {
                     context, bytes.baseAddress, bytes.count, source.password)
         }
         guard isTaken != 0 else {
-            throw source.refusal("ssl.truststore", "certificates, and the right password")
+            throw source.refusal("ssl.truststore", "CA certificates")
         }
     }
 
@@ -129,7 +130,7 @@ final class LoadedTLS: @unchecked Sendable {
             let result = offer(suites)
             guard result >= 0 else { return }
             guard result < suites.count else {
-                throw TLSError("ssl.cipher.suites: none is of a version in ssl.enabled.protocols")
+                throw TLSError("ssl.cipher.suites: no suite works with the ssl.enabled.protocols")
             }
             unknownCipherSuites.append(suites.remove(at: result))
         }
@@ -155,20 +156,21 @@ final class LoadedTLS: @unchecked Sendable {
     /// that verify the listener's name would reject it (KIP-226, KIP-978).
     func checkSuccession(after previous: LoadedTLS) throws(TLSError) {
         guard (settings.keys == nil) == (previous.settings.keys == nil) else {
-            throw TLSError("ssl.keystore: a key store is not added or removed at run time")
+            throw TLSError("ssl.keystore: a key store cannot be added or removed at run time")
         }
         guard settings.keys != nil else { return }
         if !settings.allowsOtherSubject,
             unsafe ctls_has_same_subject(context, previous.context) == 0
         {
             throw TLSError(
-                "ssl.keystore: the certificate is for \(subject ?? "nobody"), and the one in use for "
-                    + "\(previous.subject ?? "nobody"): ssl.allow.dn.changes would allow that")
+                "ssl.keystore: the certificate's subject would change from "
+                    + "\(previous.subject ?? "(none)") to \(subject ?? "(none)"). "
+                    + "Set ssl.allow.dn.changes=true to allow this.")
         }
         if !settings.allowsFewerNames, unsafe ctls_keeps_names(context, previous.context) == 0 {
             throw TLSError(
-                "ssl.keystore: the certificate lacks alternative names (SAN) of the one in use: "
-                    + "ssl.allow.san.changes would allow that")
+                "ssl.keystore: the new certificate lacks subject alternative names (SANs) of the "
+                    + "current one. Set ssl.allow.san.changes=true to allow this.")
         }
     }
 
@@ -206,11 +208,11 @@ private struct StoreSource {
             (isPEM, self.password) = (false, password)
             guard !bytes.starts(with: Array("-----BEGIN".utf8)) else {
                 throw TLSError(
-                    "\(path) is text: its ssl.keystore.type or ssl.truststore.type is PEM")
+                    "\(path) is PEM. Set ssl.keystore.type or ssl.truststore.type to PEM.")
             }
             guard !Self.oldFormats.contains(Array(bytes.prefix(4))) else {
                 throw TLSError(
-                    "\(path) is in Java's old format. This makes one that can be read: keytool "
+                    "\(path) is a JKS or JCEKS store, which is not supported. Convert it: keytool "
                         + "-importkeystore -srckeystore \(path) -destkeystore \(path).p12 "
                         + "-deststoretype PKCS12")
             }
@@ -234,6 +236,7 @@ private struct StoreSource {
             return unsafe buffer.baseAddress.map { unsafe String(cString: $0) } ?? ""
         }
         let place = path.map { "\(setting).location \($0)" } ?? setting
-        return TLSError("\(place): \(reason). It must hold \(wanted)")
+        return TLSError(
+            "\(place): \(reason). Check the password, and that the store contains \(wanted).")
     }
 }

@@ -27,7 +27,7 @@ struct ReadArena {
 
     /// Marks the next `count` bytes as handed out.
     mutating func use(_ count: Int) {
-        precondition(count <= room, "only what was read is handed out")
+        precondition(count <= room, "the byte count exceeds the buffer's free space")
         used += count
     }
 

@@ -94,7 +94,7 @@ final class Resolver: Sendable {
             .failure(
                 NetworkError(
                     .timedOut, operation: "connect", address: host,
-                    reason: "Too many connections wait for the name server")))
+                    reason: "Too many connections are waiting for DNS resolution")))
         guard isFirst else { return }
         pool.run { [self] in
             let outcome = lookUp(host, port)

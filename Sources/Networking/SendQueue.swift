@@ -40,7 +40,7 @@ struct SendQueue {
             switch piece {
             case .bytes(let bytes): items.append(.bytes(bytes))
             case .file(let file, let offset, let count, let check):
-                precondition(offset >= 0, "a file begins at 0")
+                precondition(offset >= 0, "the file offset must not be negative")
                 let range = FileRange(offset: offset, count: count, check: check, unit: offset)
                 if let use = (file as? LinuxFile)?.use() {
                     items.append(.file(use, range))
@@ -57,7 +57,7 @@ struct SendQueue {
         case .bytes: return .bytes
         case .file(let file, let range): return .file(file, range)
         case .other(let file, let range): return .other(file, range)
-        case nil: preconditionFailure("the head of the queue is not spent")
+        case nil: preconditionFailure("the head of the send queue was already sent")
         }
     }
 
@@ -91,7 +91,7 @@ struct SendQueue {
         var rest = count
         while rest > 0 {
             guard head < items.count, case .bytes(let bytes) = items[head] else {
-                preconditionFailure("the kernel takes no more than it was given")
+                preconditionFailure("more bytes were written than were queued")
             }
             let left = bytes.count - sentOfHead
             guard rest >= left else {
@@ -128,7 +128,7 @@ struct SendQueue {
             items[head] = range.without(taken, isUnit).map { .file(file, $0) }
         case .other(let file, let range):
             items[head] = range.without(taken, isUnit).map { .other(file, $0) }
-        case .bytes, nil: preconditionFailure("the head of the queue is a file")
+        case .bytes, nil: preconditionFailure("the head of the send queue must be a file")
         }
         if items[head] == nil { dropHead() }
     }

@@ -32,7 +32,7 @@ extension TCPConnection {
             .failed(
                 NetworkError(
                     .timedOut, operation: "connect", address: attempt.name,
-                    reason: "Name was not resolved in time")))
+                    reason: "DNS resolution timed out")))
     }
 
     private func resolved(
@@ -73,7 +73,7 @@ extension TCPConnection {
                 failure
                     ?? NetworkError(
                         .unresolvable, operation: "connect", address: attempt.name,
-                        reason: "Name has no address")))
+                        reason: "The host name resolves to no address")))
     }
 
     private static func beginConnect(

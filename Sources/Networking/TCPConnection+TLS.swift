@@ -6,16 +6,16 @@ extension TCPConnection {
     /// Starts the TLS handshake, which must complete before any application data is exchanged.
     func beginHandshake(as role: TLSStream.Role, until deadline: Instant) {
         guard let context = options.tls as? OpenSSLContext, let raw = socket?.raw else {
-            preconditionFailure("an encrypted stream has this transport's context, and a socket")
+            preconditionFailure("a TLS handshake requires an OpenSSLContext and a socket")
         }
         phase = .shakingHands
         guard let stream = TLSStream(context.loaded, role, socket: raw) else {
-            return finish(.failed(handshakeFailure(.failed, "OpenSSL has no memory for it")))
+            return finish(.failed(handshakeFailure(.failed, "OpenSSL is out of memory")))
         }
         tls = stream
         handshakeTimer = network.loop.arm(at: deadline) { [self] in
             handshakeTimer = nil
-            finish(.failed(handshakeFailure(.timedOut, "It did not come to an end in time")))
+            finish(.failed(handshakeFailure(.timedOut, "The handshake timed out")))
         }
         network.shakeHands(self)
     }
@@ -45,8 +45,8 @@ extension TCPConnection {
         return .failed(
             handshakeFailure(
                 .reset,
-                "It closed the connection: its listener may be plaintext, and then "
-                    + "security.protocol must not be SSL here"))
+                "The server closed the connection. If its listener is plaintext, set "
+                    + "security.protocol to PLAINTEXT or SASL_PLAINTEXT"))
     }
 
     private func becomeEncrypted() {

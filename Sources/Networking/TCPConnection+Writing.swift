@@ -196,7 +196,7 @@ extension TCPConnection {
             .failed(
                 NetworkError(
                     .failed, operation: "send", address: peer,
-                    reason: "\(path) ended before the piece to be sent")))
+                    reason: "\(path) is shorter than the region to send")))
     }
 
     // MARK: Uncached reads

@@ -129,17 +129,17 @@ final class TLSStream: @unchecked Sendable {
         switch cause {
         case CTLS_CAUSE_PLAINTEXT:
             return isServer
-                ? "It speaks no TLS, and this listener is encrypted: its security.protocol must "
-                    + "be SSL or SASL_SSL"
-                : "It speaks no TLS: its listener is plaintext, and security.protocol must not be "
-                    + "SSL here"
+                ? "The client sent plaintext to a TLS listener. Its security.protocol must be SSL "
+                    + "or SASL_SSL"
+                : "The server's listener is plaintext. Set security.protocol to PLAINTEXT or "
+                    + "SASL_PLAINTEXT"
         case CTLS_CAUSE_UNTRUSTED:
-            return "Its certificate is not believed (\(text)): look at ssl.truststore here, and "
-                + "at its ssl.keystore"
+            return "The peer's certificate is not trusted (\(text)). Check the local "
+                + "ssl.truststore and the peer's ssl.keystore"
         case CTLS_CAUSE_ALERT:
-            return "It refuses this end (\(text)): look at ssl.keystore here, and at its "
-                + "ssl.truststore"
-        default: return "No encrypted stream: \(text)"
+            return "The peer rejected the TLS session (\(text)). Check the local ssl.keystore and "
+                + "the peer's ssl.truststore"
+        default: return "TLS error: \(text)"
         }
     }
 }

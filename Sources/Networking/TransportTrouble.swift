@@ -10,9 +10,10 @@ extension TransportTrouble: CustomStringConvertible {
     public var description: String {
         switch self {
         case .outOfDescriptors(let port, let refused):
-            "connections to port \(port) are closed at once, \(refused) lately, for most descriptors are in use: "
-                + "raise the process's limit (ulimit -n), or set max.connections.per.ip"
-        case .acceptFailed(let port, let reason): "port \(port) cannot accept: \(reason)"
+            "The listener on port \(port) rejected \(refused) recent connection(s) because the process "
+                + "is running out of file descriptors. Raise the limit (ulimit -n), or set "
+                + "max.connections.per.ip."
+        case .acceptFailed(let port, let reason): "port \(port) cannot accept connections: \(reason)"
         }
     }
 }

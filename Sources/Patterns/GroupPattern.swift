@@ -15,7 +15,7 @@ internal import CRE2
                 unsafe cre2_make($0.baseAddress, $0.count, TopicPattern.memoryMax, 1)
             }
         }
-        guard let made = unsafe made else { preconditionFailure("the library makes a pattern") }
+        guard let made = unsafe made else { preconditionFailure("RE2 returned a null pattern") }
         unsafe compiled = made
         // SAFETY: the error string belongs to the pattern, which is freed with this object.
         groupCount = Int(unsafe cre2_group_count(made))

@@ -13,9 +13,9 @@ extension PatternError: CustomStringConvertible {
     /// The error message for the client that sent the pattern.
     public var description: String {
         switch self {
-        case .tooLong(let limit): "it is longer than \(limit) bytes"
+        case .tooLong(let limit): "the pattern is longer than \(limit) bytes"
         case .invalid(let words): words
-        case .tooCostly: "matching it with all topics would take too long"
+        case .tooCostly: "matching the pattern against all topics would take too long"
         }
     }
 }
@@ -44,7 +44,7 @@ extension PatternError: CustomStringConvertible {
                 unsafe cre2_make($0.baseAddress, $0.count, memoryMax, 0)
             }
         }
-        guard let made = unsafe made else { preconditionFailure("the library makes a pattern") }
+        guard let made = unsafe made else { preconditionFailure("RE2 returned a null pattern") }
         // SAFETY: the error string belongs to the pattern, and is copied before the pattern is freed.
         if let words = unsafe cre2_error(made) {
             let fault = PatternError.invalid(unsafe String(cString: words))

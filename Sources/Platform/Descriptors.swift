@@ -5,7 +5,7 @@ internal import Synchronization
 
 /// A process-wide count of open file descriptors (files and sockets). It is thread-safe.
 public enum Descriptors {
-    /// The initial value reserves room for descriptors that are not counted, such as the standard streams and the paths
+    /// The initial value accounts for descriptors that are not counted, such as the standard streams and the paths
     /// that a flusher opens concurrently.
     private static let inUse = Atomic(16 + FlushQueue.width)
     /// The descriptor limit as last read from the kernel.

@@ -77,7 +77,7 @@ public final class EpollLoop: Loop, @unchecked Sendable {
     public func start() throws(Errno) {
         let started = try SystemThread(name: name) { self.run() }
         thread.withLock { thread in
-            precondition(thread == nil, "a loop starts once")
+            precondition(thread == nil, "the event loop was already started")
             thread = started
         }
     }
@@ -337,6 +337,6 @@ public final class EpollLoop: Loop, @unchecked Sendable {
     }
 
     private func preconditionOnLoop() {
-        precondition(isCurrent, "only work that runs on the loop may touch it")
+        precondition(isCurrent, "this method must be called on the event loop")
     }
 }

@@ -12,7 +12,7 @@ extension UnsafeMutableBufferPointer<iovec> {
         }
         unsafe self = UnsafeMutableBufferPointer(rebasing: self[index...])
         guard rest > 0 else { return }
-        precondition(self.count > 0, "the kernel takes no more than it was given")
+        precondition(self.count > 0, "more bytes were written than the buffers hold")
         unsafe self[0].iov_base += rest
         unsafe self[0].iov_len -= rest
     }

@@ -116,7 +116,7 @@ public enum HostProcess {
         unsafe words.append(nil)
         defer { unsafe words.forEach { unsafe free($0) } }
         try Errno.check(unsafe martlet_become(path, words))
-        preconditionFailure("a process that has become another runs no further here")
+        preconditionFailure("exec returned without an error")
     }
 
     /// Exits immediately. The caller must already have closed its resources. Library exit handlers do not run, because

@@ -13,7 +13,7 @@ public final class LinuxEntropy: Entropy {
         stock.withLock { stock in
             if let number = stock.popLast() { return number }
             stock = LinuxEntropy.fetch()
-            guard let number = stock.popLast() else { preconditionFailure("a batch is not empty") }
+            guard let number = stock.popLast() else { preconditionFailure("the random batch is empty") }
             return number
         }
     }
@@ -30,7 +30,7 @@ public final class LinuxEntropy: Entropy {
                 guard let base = buffer.baseAddress else { return Int64(0) }
                 return unsafe martlet_random(base, buffer.count)
             }
-            precondition(got == 256, "the kernel has random numbers")
+            precondition(got == 256, "getrandom returned too few bytes")
             for index in part.indices { numbers.append(part[index]) }
         }
         return numbers

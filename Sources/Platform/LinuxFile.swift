@@ -101,8 +101,8 @@ public final class LinuxFile: File {
     }
 
     func readInUse(at offset: Int64, count: Int) throws(FileError) -> SharedBytes {
-        precondition(offset >= 0, "a file begins at 0")
-        precondition(count >= 0, "a count")
+        precondition(offset >= 0, "the file offset must not be negative")
+        precondition(count >= 0, "the byte count must not be negative")
         var count = count
         if count > Self.trustedReadLength {
             count = Int(min(Int64(count), max(0, try sizeInUse() - offset)))
@@ -204,7 +204,7 @@ public final class LinuxFile: File {
     // MARK: Writing
 
     public func write(_ parts: [SharedBytes], at offset: Int64) throws(FileError) {
-        precondition(offset >= 0, "a file begins at 0")
+        precondition(offset >= 0, "the file offset must not be negative")
         try using("write") { raw throws(FileError) in
             var at = offset
             var next = 0
@@ -253,7 +253,7 @@ public final class LinuxFile: File {
     }
 
     public func truncate(to size: Int64) throws(FileError) {
-        precondition(size >= 0, "a length")
+        precondition(size >= 0, "the file size must not be negative")
         try using("truncate") { raw throws(FileError) in
             var code: Int32
             repeat { code = ftruncate(raw, off_t(size)) } while code != 0 && errno == EINTR

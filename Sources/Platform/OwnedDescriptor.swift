@@ -7,7 +7,7 @@ public struct OwnedDescriptor: ~Copyable, Sendable {
 
     /// Takes ownership of an open descriptor.
     public init(adopting raw: Int32) {
-        precondition(raw >= 0, "an open descriptor")
+        precondition(raw >= 0, "the file descriptor must not be negative")
         self.raw = raw
         Descriptors.noteOpened()
     }

@@ -15,7 +15,7 @@ struct ArrivedEvents {
             // SAFETY: the kernel writes at most `buffer.count` events.
             unsafe martlet_epoll_wait(epoll, buffer.baseAddress, Int32(buffer.count), nanoseconds)
         }
-        precondition(found >= 0, "an epoll descriptor that is open can be waited on")
+        precondition(found >= 0, "epoll_wait failed")
         count = Int(found)
     }
 }
@@ -87,7 +87,7 @@ struct Poller: ~Copyable {
     }
 
     mutating func unwatch(_ watch: Watch) {
-        precondition(slots[watch.slot].generation == watch.generation, "a watch ends once")
+        precondition(slots[watch.slot].generation == watch.generation, "the registration was already canceled")
         slots[watch.slot].source = nil
         slots[watch.slot].generation &+= 1
         freeSlots.append(watch.slot)
@@ -96,7 +96,7 @@ struct Poller: ~Copyable {
     /// Cancels a registration and removes the descriptor from epoll explicitly, because the descriptor stays open.
     mutating func unwatch(_ watch: Watch, of descriptor: Int32) {
         let answer = martlet_epoll_remove(epoll.raw, descriptor)
-        precondition(answer == 0, "what is watched can be let go of")
+        precondition(answer == 0, "epoll_ctl failed to remove a registered descriptor")
         unwatch(watch)
     }
 

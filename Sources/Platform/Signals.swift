@@ -36,7 +36,7 @@ public enum Signals {
         try SystemThread(name: "signals") {
             while true {
                 let number = martlet_next_signal()
-                precondition(number > 0, "the pipe of the signals stays open")
+                precondition(number > 0, "reading from the signal pipe failed")
                 if let signal = signals.first(where: { $0.number == number }) { handler(signal) }
             }
         }.detach()

@@ -15,7 +15,7 @@ public final class SystemThread: Sendable {
             &handle, nil,
             { argument in
                 guard let argument = unsafe argument else {
-                    preconditionFailure("a start is given")
+                    preconditionFailure("the thread started without its argument")
                 }
                 let start = unsafe Unmanaged<Start>.fromOpaque(argument).takeRetainedValue()
                 unsafe martlet_name_thread(start.name)
@@ -32,7 +32,7 @@ public final class SystemThread: Sendable {
     /// Waits until the body has returned. Call once, from another thread.
     public func join() {
         let code = pthread_join(handle, nil)
-        precondition(code == 0, "a thread is joined once, and not by itself")
+        precondition(code == 0, "a thread must be joined only once, and from another thread")
     }
 
     /// Detaches the thread, so that its resources are released on exit without a `join`.

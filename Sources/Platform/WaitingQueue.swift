@@ -17,7 +17,7 @@ final class WaitingQueue<State>: @unchecked Sendable {
         unsafe mutex = .allocate(capacity: 1)
         unsafe condition = .allocate(capacity: 1)
         let codes = unsafe (pthread_mutex_init(mutex, nil), pthread_cond_init(condition, nil))
-        precondition(codes == (0, 0), "default pthread objects can be made")
+        precondition(codes == (0, 0), "the pthread mutex or condition cannot be initialized")
     }
 
     deinit {

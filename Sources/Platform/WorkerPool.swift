@@ -13,7 +13,7 @@ public final class WorkerPool: Sendable {
     private let line = WaitingQueue(State())
 
     public init(name: String, threadsMax: Int) {
-        precondition(threadsMax > 0, "a pool has room for a thread")
+        precondition(threadsMax > 0, "a worker pool needs at least one thread")
         self.name = name
         self.threadsMax = threadsMax
     }
@@ -42,7 +42,7 @@ public final class WorkerPool: Sendable {
                 state.started -= 1
                 return state.started
             }
-            precondition(left > 0, "no thread for blocking work: \(error)")
+            precondition(left > 0, "the worker pool cannot start a thread: \(error)")
         }
     }
 

@@ -4,9 +4,9 @@ public enum DescriptorSupply: Comparable, Sendable {
     case ample
     /// At least 81 % are in use: logs release the descriptors that they do not need.
     case low
-    /// At least 88 % are in use: new client connections are refused.
+    /// At least 88 % are in use: new client connections are rejected.
     case noneForClients
-    /// At least 91 % are in use: connections from other nodes and from probes are refused too.
+    /// At least 91 % are in use: connections from other nodes and from probes are rejected too.
     case noneForConnections
     /// At least 94 % are in use: records are neither written nor read. The remaining descriptors are reserved for
     /// syncs, checkpoints and the metadata log.

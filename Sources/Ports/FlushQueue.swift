@@ -2,11 +2,11 @@ public import Model
 
 /// The scheduler of a flusher, which tracks queued and running sync requests (decision 0063).
 ///
-/// All queued requests start together as one batch, called a turn. A turn starts immediately if it fits next to the
+/// All queued requests start together as one batch. A batch starts immediately if it fits next to the
 /// running ones, and otherwise when enough of them have finished. A request on an idle disk thus waits for a single
 /// sync, while batches grow on a busy disk.
 public struct FlushQueue: Sendable {
-    /// The maximum number of concurrent file and directory syncs. A larger turn, or one with other work, runs alone.
+    /// The maximum number of concurrent file and directory syncs. A larger batch, or one with other work, runs alone.
     public static let width = 16
 
     /// The arguments of one `Flusher.sync` call.
@@ -41,7 +41,7 @@ public struct FlushQueue: Sendable {
     /// The start time of the oldest running sync.
     public var busySince: Instant? { running.first?.syncingSince }
 
-    /// When the turn began that pending syncs depend on: a running sync, or other work with syncs queued behind it.
+    /// When the batch began that pending syncs depend on: a running sync, or other work with syncs queued behind it.
     public var blockedSince: Instant? {
         busySince ?? (requests.isEmpty ? nil : running.first?.began)
     }
@@ -60,7 +60,7 @@ public struct FlushQueue: Sendable {
 
     public mutating func add(work: @escaping @Sendable () -> Void) { self.work.append(work) }
 
-    /// Starts and returns the next turn, or returns nil if none may start now. The turn runs until `end` is called.
+    /// Starts and returns the next batch, or returns nil if none may start now. The batch runs until `end` is called.
     public mutating func begin(at now: Instant) -> Turn? {
         guard isWaiting, running.isEmpty || fitsBesideRunning else { return nil }
         turnCount += 1
@@ -73,15 +73,15 @@ public struct FlushQueue: Sendable {
         return turn
     }
 
-    /// Records that the only running turn has completed its sync requests and starts its other work.
+    /// Records that the only running batch has completed its sync requests and starts its other work.
     public mutating func workBegins() {
-        precondition(running.count == 1, "work runs alone")
+        precondition(running.count == 1, "other work must not overlap another batch")
         running[0].syncingSince = nil
     }
 
     public mutating func end(_ turn: Turn) { running.removeAll { $0.number == turn.number } }
 
-    /// True if the queued requests may start next to the running turns. A file is never synced twice concurrently,
+    /// True if the queued requests may start next to the running batches. A file is never synced twice concurrently,
     /// because the kernel reports a lost write only once per descriptor, so one of the syncs would wrongly succeed.
     private var fitsBesideRunning: Bool {
         guard work.isEmpty, running.allSatisfy({ $0.work == nil }),

@@ -20,7 +20,7 @@ public struct LoopBound<Value>: @unchecked Sendable {
     /// Returns the value. Traps if called outside the owning loop.
     @inlinable
     public func take() -> Value {
-        precondition(loop.isCurrent, "what belongs to a loop is touched only there")
+        precondition(loop.isCurrent, "accessed outside the owning event loop")
         return value
     }
 

@@ -44,6 +44,6 @@ extension TLSContext {
 
 extension Transport {
     public func makeTLSContext(_ settings: TLSSettings) throws(TLSError) -> any TLSContext {
-        throw TLSError("This network has no encrypted streams")
+        throw TLSError("This transport does not support TLS")
     }
 }

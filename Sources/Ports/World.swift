@@ -20,7 +20,7 @@ public struct World: Sendable {
         dataLoops: [any Loop], metadataLoop: any Loop,
         controllerListenerLoop: (any Loop)? = nil, httpLoop: (any Loop)? = nil
     ) {
-        precondition(!dataLoops.isEmpty, "a node needs a loop for its data")
+        precondition(!dataLoops.isEmpty, "a node needs at least one data loop")
         self.fileSystem = fileSystem
         self.transport = transport
         self.entropy = entropy

@@ -70,7 +70,7 @@ extension Raft {
             state.electionDeadline = deadline
             role = .prospective(state)
         case .candidate, .leader, .follower, .resigned:
-            preconditionFailure("only the unattached and the prospective vote for others")
+            preconditionFailure("only an unattached or prospective replica can grant a vote")
         }
         persist(&effects)
     }
@@ -111,7 +111,7 @@ extension Raft {
     /// Handles a pre-vote that was rejected or timed out.
     mutating func losePreVote(now: Instant, _ effects: inout [Effect]) {
         guard case .prospective(let state) = role else {
-            preconditionFailure("only a prospective loses a pre-vote")
+            preconditionFailure("only a prospective replica can lose a pre-vote")
         }
         if let leader = state.leader, leader != configuration.id,
             let address = state.leaderAddress

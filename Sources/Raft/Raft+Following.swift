@@ -161,9 +161,9 @@ extension Raft {
     ) {
         defer { assertInvariants() }
         guard case .follower(let state) = role, state.download?.id == snapshot.id else {
-            preconditionFailure("no event comes between the last slice and the installation")
+            preconditionFailure("no event may occur between the last chunk and the snapshot install")
         }
-        precondition(snapshot.id.offset >= highWatermark ?? .zero, "nothing committed is lost")
+        precondition(snapshot.id.offset >= highWatermark ?? .zero, "a snapshot must not end below the high watermark")
         log.restart(at: snapshot, membership: membership)
         changeFollower { $0.download = nil }
         followHighWatermark(snapshot.id.offset, &effects)

@@ -54,6 +54,6 @@ extension Raft {
         guard request == .features, case .leader(let state) = role,
             case .asking(let newcomer, _)? = state.change?.step, peer == .replica(newcomer.id)
         else { return }
-        endChange(.requestTimedOut, "Voter \(newcomer) does not answer", &effects)
+        endChange(.requestTimedOut, "Voter \(newcomer) did not respond to ApiVersions", &effects)
     }
 }

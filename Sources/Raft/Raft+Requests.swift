@@ -36,7 +36,7 @@ extension Raft {
         case .updateVoter(let update):
             updateRequested(update, token: token, now: now, &effects)
         case .features:
-            preconditionFailure("whoever asks what a node supports is not answered by its mind")
+            preconditionFailure("the driver must handle ApiVersions, not the state machine")
         }
         settle(now: now, &effects)
     }

@@ -165,7 +165,7 @@ extension Raft {
         ends.sort(by: >)
         let candidate = ends[ends.count / 2]
         guard candidate > state.epochStart, candidate > highWatermark ?? Offset.none else { return }
-        precondition(candidate <= log.end, "followers hold no more than their leader")
+        precondition(candidate <= log.end, "a follower must not be ahead of the leader")
         highWatermark = candidate
         changeLeader { $0.hasCommitted = true }
         effects.append(.highWatermarkAdvanced(to: candidate))
@@ -181,18 +181,18 @@ extension Raft {
     ) {
         defer { assertInvariants() }
         log.append(run)
-        precondition(log.lastEpoch.rawValue <= term.rawValue, "no record is of a later term")
+        precondition(log.lastEpoch.rawValue <= term.rawValue, "a record's epoch must not exceed the term")
         switch role {
         case .leader:
-            precondition(log.lastEpoch.rawValue == term.rawValue, "a leader writes in its term")
+            precondition(log.lastEpoch.rawValue == term.rawValue, "a leader must append in its own term")
             if !run.voterSets.isEmpty { votersWritten(now: now, &effects) }
             answerParked(&effects)
         case .follower(let state):
-            precondition(state.isAppending, "a follower writes what it fetched")
+            precondition(state.isAppending, "a follower may append only fetched records")
             changeFollower { $0.isAppending = false }
             followHighWatermark(state.toldHighWatermark, &effects)
         case .unattached, .prospective, .candidate, .resigned:
-            preconditionFailure("only leaders and followers write")
+            preconditionFailure("only a leader or a follower can append")
         }
         settle(now: now, &effects)
     }
@@ -239,7 +239,7 @@ extension Raft {
         defer { assertInvariants() }
         precondition(
             snapshot.id.offset <= highWatermark ?? Offset.none,
-            "only what is committed is in a snapshot")
+            "a snapshot must contain only committed records")
         log.addSnapshot(snapshot)
     }
 

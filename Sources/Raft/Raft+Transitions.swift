@@ -44,10 +44,10 @@ extension Raft {
 
     /// Transitions to the role `next` in `newTerm`.
     mutating func enter(_ next: Role, in newTerm: Term, _ effects: inout [Effect]) {
-        precondition(newTerm >= term, "the term never falls")
+        precondition(newTerm >= term, "the term must not decrease")
         precondition(
             Role.isLegal(from: role.name, to: next.name, termRises: newTerm > term),
-            "a transition that the table does not have")
+            "illegal role transition")
         let before = role
         role = next
         if let leader, lastLeader?.term != newTerm {
@@ -67,7 +67,7 @@ extension Raft {
         let state = electionState
         guard state != persisted else { return }
         if state.term == persisted.term, let voted = persisted.voted, let now = state.voted {
-            precondition(voted.id == now.id, "one vote for each term")
+            precondition(voted.id == now.id, "a replica must vote at most once per term")
         }
         persisted = state
         // If no effect since the previous `persist` depends on it, merge the two writes. A vote in a new term then
@@ -133,7 +133,7 @@ extension Raft {
         of leader: BrokerID, at address: QuorumAddress, in newTerm: Term, now: Instant,
         _ effects: inout [Effect]
     ) {
-        precondition(leader != configuration.id, "nobody follows itself")
+        precondition(leader != configuration.id, "a replica must not follow itself")
         let voted = newTerm == term ? electionState.voted : nil
         let follower = Follower(
             leader: leader, address: address, voted: voted,
@@ -143,7 +143,7 @@ extension Raft {
     }
 
     mutating func becomeProspective(now: Instant, _ effects: inout [Effect]) {
-        precondition(canStand, "only voters stand")
+        precondition(canStand, "only an eligible voter can start an election")
         let prospective = Prospective(
             leader: leader, leaderAddress: leaderAddress, voted: electionState.voted,
             ballots: Ballots(own: key), electionDeadline: drawElectionDeadline(now: now))
@@ -152,7 +152,7 @@ extension Raft {
     }
 
     mutating func becomeCandidate(now: Instant, _ effects: inout [Effect]) {
-        precondition(canStand, "only voters stand")
+        precondition(canStand, "only an eligible voter can start an election")
         // Only a malicious peer can have driven the term this high.
         guard term < Limit.lastTerm else { return }
         let candidate = Candidate(
@@ -164,8 +164,8 @@ extension Raft {
     mutating func becomeLeader(
         grantedBy: [ReplicaKey], now: Instant, _ effects: inout [Effect]
     ) {
-        precondition(canStand, "only voters lead")
-        precondition(log.lastEpoch.rawValue < term.rawValue, "a term is led once")
+        precondition(canStand, "only an eligible voter can become leader")
+        precondition(log.lastEpoch.rawValue < term.rawValue, "the log must have no record of the new term")
         let isAlone = voters.isOnly(key)
         let leader = Leader(
             epochStart: log.end, grantedBy: grantedBy,
@@ -257,7 +257,7 @@ extension Raft {
         if isRemoved { return becomeResigned(now: now, &effects) }
         if let change = state.change, change.deadline <= now {
             endChange(
-                .requestTimedOut, "The voters have not committed the change in time", &effects)
+                .requestTimedOut, "The voter change was not committed before the timeout", &effects)
         }
         guard state.beginDeadline <= now else { return }
         let silentSince = now - beginInterval
@@ -286,7 +286,7 @@ extension Raft {
     // MARK: In-place mutation
 
     mutating func changeLeader<R>(_ body: (inout Leader) -> R) -> R {
-        guard case .leader(var leader) = role else { preconditionFailure("only a leader's state") }
+        guard case .leader(var leader) = role else { preconditionFailure("the replica is not the leader") }
         role = .unattached(Unattached(electionDeadline: .zero))  // avoids copy-on-write
         defer { role = .leader(leader) }
         return body(&leader)
@@ -294,7 +294,7 @@ extension Raft {
 
     mutating func changeFollower<R>(_ body: (inout Follower) -> R) -> R {
         guard case .follower(var follower) = role else {
-            preconditionFailure("only a follower's state")
+            preconditionFailure("the replica is not a follower")
         }
         defer { role = .follower(follower) }
         return body(&follower)

@@ -15,7 +15,7 @@ extension Raft {
     func refusalOfKey(_ voter: ReplicaKey) -> Response.ChangeResponse? {
         guard voter.id.rawValue >= 0, voter.directoryID != .unassigned else {
             return changeRefusal(
-                .invalidRequest, "The request does not name a voter by id and directory id")
+                .invalidRequest, "The request must specify the voter's id and directory id")
         }
         return nil
     }
@@ -29,7 +29,7 @@ extension Raft {
         if let refusal = refusal(ofEndpoints: voter.endpoints) { return refusal }
         let level = log.voters.kraftVersion
         guard voter.supportedVersions.contains(level) else {
-            return changeRefusal(.invalidRequest, "kraft.version \(level) is in force")
+            return changeRefusal(.invalidRequest, "The voter does not support the current kraft.version \(level)")
         }
         guard voters.contains(voter.key) else {
             return changeRefusal(.voterNotFound, "\(voter.key) is not among the voters \(names)")
@@ -46,7 +46,7 @@ extension Raft {
         else {
             let listener = configuration.listeners.first ?? ""
             return changeRefusal(
-                .invalidRequest, "The voter's endpoints lack one for the listener \(listener)")
+                .invalidRequest, "The voter has no valid endpoint for the listener \(listener)")
         }
         return nil
     }
@@ -60,7 +60,8 @@ extension Raft {
     /// Rejects a change until a record of this term is committed, because an earlier leader's change may still surface.
     func refusalOfEarliness() -> Response.ChangeResponse? {
         guard hasCommittedInTerm else {
-            return changeRefusal(.requestTimedOut, "The leader has not committed anything yet")
+            return changeRefusal(
+                .requestTimedOut, "The leader has not committed a record in its epoch yet. Retry later")
         }
         return nil
     }
@@ -70,7 +71,7 @@ extension Raft {
         guard log.voters.kraftVersion > 0 else {
             return changeRefusal(
                 .unsupportedVersion,
-                "The voters of this cluster are fixed: the level of kraft.version is 0")
+                "The quorum is static because kraft.version is 0. Upgrade it to change voters")
         }
         return refusalOfConcurrency()
     }
@@ -80,12 +81,12 @@ extension Raft {
     func refusalOfConcurrency() -> Response.ChangeResponse? {
         guard case .leader(let state) = role, state.change == nil else {
             return changeRefusal(
-                .requestTimedOut, "The leader works on another change of the voters")
+                .requestTimedOut, "Another voter change is in progress. Retry later")
         }
         let at = log.voters.latestOffset
         guard at < highWatermark ?? .none else {
             return changeRefusal(
-                .requestTimedOut, "The change of the voters at \(at.rawValue) is not committed yet")
+                .requestTimedOut, "The voter change at offset \(at.rawValue) is not committed yet. Retry later")
         }
         return nil
     }

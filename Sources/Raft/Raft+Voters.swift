@@ -19,7 +19,8 @@ extension Raft {
         let peer = Peer.replica(add.voter.id)
         guard let address = defaultAddress(in: add.endpoints), links.inFlight(to: peer) == nil
         else {
-            let refusal = changeRefusal(.requestTimedOut, "Voter \(add.voter) cannot be asked yet")
+            let refusal = changeRefusal(
+                .requestTimedOut, "The leader cannot contact voter \(add.voter) yet. Retry later")
             effects.append(.reply(token, .change(refusal)))
             return
         }
@@ -84,14 +85,14 @@ extension Raft {
         else { return }
         guard answer.error == .none else {
             return endChange(
-                .requestTimedOut, "Voter \(newcomer) answered ApiVersions with \(answer.error)",
+                .requestTimedOut, "Voter \(newcomer) responded to ApiVersions with \(answer.error)",
                 &effects)
         }
         let level = log.voters.kraftVersion
         guard let levels = answer.kraftVersions, levels.contains(level), answer.takesVotes else {
             return endChange(
                 .invalidRequest,
-                "Voter \(newcomer) does not support kraft.version \(level), or is no controller",
+                "Voter \(newcomer) does not support kraft.version \(level) or is not a controller",
                 &effects)
         }
         guard isCaughtUp(newcomer, now: now) else {
@@ -127,8 +128,8 @@ extension Raft {
             let names = missing.map { "\($0.key.id.rawValue)" }.joined(separator: ", ")
             return changeRefusal(
                 .invalidUpdateVersion,
-                "kraft.version cannot become \(level): these voters have not told the leader "
-                    + "where they are and that they support it: \(names)")
+                "kraft.version cannot become \(level): these voters have not reported "
+                + "their endpoints and support for this version to the leader: \(names)")
         }
         return nil
     }
@@ -141,7 +142,7 @@ extension Raft {
         defer { assertInvariants() }
         guard refusalOfUpgrade(to: level) == nil else { return }
         let known = voters.voters.compactMap { announcement(of: $0, supporting: level) }
-        precondition(known.count == voters.voters.count, "all of them have said who they are")
+        precondition(known.count == voters.voters.count, "every voter must have sent UpdateRaftVoter")
         begin(
             .proposed(VotersRecord(voters: VoterSet(known), kraftVersion: level)), token: nil,
             waitsForCommit: false, deadline: .distantFuture)
@@ -178,7 +179,7 @@ extension Raft {
         _ step: VoterChange.Step, token: RequestToken?, waitsForCommit: Bool, deadline: Instant
     ) {
         changeLeader { leader in
-            precondition(leader.change == nil, "one change at a time")
+            precondition(leader.change == nil, "only one voter change may be in progress")
             leader.change = VoterChange(
                 token: token, waitsForCommit: waitsForCommit, step: step, deadline: deadline)
         }
@@ -197,7 +198,7 @@ extension Raft {
         else { return }
         precondition(
             log.voters.latestOffset < highWatermark ?? .none,
-            "a set is written when the one before is committed")
+            "the previous voter set must be committed first")
         changeLeader { $0.change?.step = .writing }
         effects.append(.appendVoters(record))
     }
@@ -232,7 +233,7 @@ extension Raft {
     public mutating func votersNotAppended(now: Instant, _ effects: inout [Effect]) {
         defer { assertInvariants() }
         guard isLeader else { return }
-        endChange(.kafkaStorageError, "The leader's metadata log takes nothing", &effects)
+        endChange(.kafkaStorageError, "The leader cannot append to its metadata log", &effects)
         settle(now: now, &effects)
     }
 

@@ -69,8 +69,10 @@ public struct Raft: Sendable {
         configuration: Configuration, stored: ElectionState, log: LogShape,
         hasForgotten: Bool = false, now: Instant, seed: UInt64
     ) {
-        precondition(log.isDurable, "a log is synced when it is opened")
-        precondition(stored.voted == nil || configuration.id.rawValue >= 0, "who votes has an id")
+        precondition(log.isDurable, "the log must be durable at startup")
+        precondition(
+            stored.voted == nil || configuration.id.rawValue >= 0,
+            "a replica with a stored vote must have a node id")
         self.configuration = configuration
         self.log = log
         self.hasForgotten = hasForgotten
@@ -256,15 +258,15 @@ public struct Raft: Sendable {
 
     func assertInvariants() {
         log.assertInvariants()
-        precondition(term >= persisted.term, "the term never falls")
+        precondition(term >= persisted.term, "the term must not decrease")
         precondition(
-            electionState == persisted, "what a state stands on was handed out to be written")
+            electionState == persisted, "every election state change must emit a persist effect")
         if let highWatermark {
-            precondition(highWatermark <= log.end, "the high watermark lies inside the log")
+            precondition(highWatermark <= log.end, "the high watermark must not exceed the log end offset")
         }
         switch role {
         case .prospective, .candidate, .leader:
-            precondition(configuration.isController, "only controllers stand and lead")
+            precondition(configuration.isController, "only a controller can be candidate or leader")
         case .unattached, .follower, .resigned: break
         }
     }

@@ -56,19 +56,19 @@ public enum BatchRejection: Error, Hashable, Sendable {
         case .noBatch: "the request holds no record batch for the partition"
         case .moreThanOneBatch: "the request holds more than one record batch for the partition"
         case .malformed(let error): "not a valid record batch: \(error)"
-        case .baseOffsetNotZero(let offset): "the base offset is \(offset.rawValue) and not 0"
+        case .baseOffsetNotZero(let offset): "the base offset is \(offset.rawValue), but must be 0"
         case .inconsistentCount(let records, let delta):
-            "the batch says \(records) records and a last offset delta of \(delta)"
+            "the batch header declares \(records) records, but a last offset delta of \(delta)"
         case .controlBatch: "clients may not write control records"
         case .incompleteProducer(let epoch, let sequence):
-            "a producer id with epoch \(epoch) and sequence \(sequence)"
+            "the batch has a producer id, but an invalid epoch (\(epoch)) or sequence (\(sequence))"
         case .zstdNotAllowed: "zstd needs Produce version 7 or later"
-        case .tooLarge(let size, let max): "a batch of \(size) bytes where \(max) are allowed"
+        case .tooLarge(let size, let max): "the batch of \(size) bytes exceeds the limit of \(max) bytes"
         case .largerThanSegment(let size, let segmentBytes):
-            "a batch of \(size) bytes where a segment has \(segmentBytes)"
+            "the batch of \(size) bytes exceeds the segment size of \(segmentBytes) bytes"
         case .invalidRecords(let records):
-            "\(records.count) or more records were refused, first: \(records.first?.message ?? "")"
-        case .cannotRepack(let error): "the records could not be repacked: \(error)"
+            "\(records.count) or more records were rejected. First error: \(records.first?.message ?? "")"
+        case .cannotRepack(let error): "the records could not be recompressed: \(error)"
         }
     }
 }

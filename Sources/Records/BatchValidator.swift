@@ -125,7 +125,7 @@ public enum BatchValidator {
         let size = RecordBatchHeader.size + payload.count
         guard size <= sizeMax else { throw .tooLarge(size: size, max: sizeMax) }
         do { return try RecordBatchView(header.batch(with: payload)) } catch {
-            preconditionFailure("a batch with a checked header is one")
+            preconditionFailure("a batch with a validated header must parse")
         }
     }
 
@@ -150,7 +150,7 @@ public enum BatchValidator {
                 writer.bytes(tail)
             }
         } catch {
-            preconditionFailure("the records were checked before: \(error)")
+            preconditionFailure("validated records failed to parse: \(error)")
         }
         return writer.finish()
     }

@@ -54,7 +54,7 @@ public struct Record: Hashable, Sendable {
         do {
             for _ in 0..<headerCount { headers.append(try RecordHeader(from: &reader)) }
         } catch {
-            preconditionFailure("headers were checked when the record was read: \(error)")
+            preconditionFailure("validated headers failed to parse: \(error)")
         }
         return headers
     }

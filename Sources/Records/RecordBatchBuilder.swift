@@ -68,7 +68,7 @@ public struct RecordBatchBuilder: ~Copyable {
     /// Appends a record at its own offset, which must be greater than the previous record's.
     public mutating func append(_ record: Record) {
         let delta = record.offset - options.baseOffset
-        precondition(delta > Int64(lastOffsetDelta), "offsets rise")
+        precondition(delta > Int64(lastOffsetDelta), "record offsets must ascend")
         precondition(delta <= Int64(Int32.max), "a batch spans less than 2^31 offsets")
         let base = baseTimestamp ?? record.timestamp
         baseTimestamp = base
@@ -109,7 +109,7 @@ extension RecordBatchBuilder {
         lastOffset: Offset? = nil
     ) throws(CompressionError) -> SharedBytes {
         let delta = lastOffset.map { $0 - options.baseOffset } ?? Int64(lastOffsetDelta)
-        precondition(delta >= Int64(max(lastOffsetDelta, 0)), "a batch covers its records")
+        precondition(delta >= Int64(max(lastOffsetDelta, 0)), "the last offset must cover all records")
         precondition(delta <= Int64(Int32.max), "a batch spans less than 2^31 offsets")
         let isPacked = options.compression != .none && recordCount > 0
         let header = header(lastOffsetDelta: Int32(delta), isPacked: isPacked)
@@ -198,7 +198,7 @@ extension RecordBatchBuilder {
         var builder = RecordBatchBuilder(
             options, capacity: RecordBatchHeader.size + value.count + 32)
         builder.append(control: type, value: value, timestamp: timestamp)
-        do { return try builder.finish() } catch { preconditionFailure("nothing was packed") }
+        do { return try builder.finish() } catch { preconditionFailure("an uncompressed batch cannot fail") }
     }
 
     /// The marker that ends a producer's transaction on a partition (KIP-98). It has no sequence.

@@ -26,7 +26,7 @@ extension RecordBatchHeader {
 
     /// Writes the header, including size and CRC, over the first 61 bytes of `bytes`, which must be the complete batch.
     func stamp(on bytes: SharedBytes) {
-        precondition(bytes.count >= Self.size, "room for the header")
+        precondition(bytes.count >= Self.size, "the buffer must fit the header")
         precondition(bytes.count <= Int(Int32.max), "a batch is smaller than 2^31 bytes")
         bytes.overwrite(baseOffset.rawValue, at: At.baseOffset)
         bytes.overwrite(Int32(bytes.count - Self.lengthPrefix), at: At.batchLength)

@@ -63,7 +63,7 @@ public struct RecordBatchHeader: Hashable, Sendable {
     /// Decodes the header of the batch that starts at `index`. `bytes` need not contain the records.
     @inlinable
     public init(_ bytes: SharedBytes, at index: Int = 0) throws(RecordBatchError) {
-        precondition(index >= 0 && index <= bytes.count, "a place inside the bytes")
+        precondition(index >= 0 && index <= bytes.count, "the index is out of bounds")
         let available = bytes.count - index
         guard available >= Self.probeSize else {
             throw .truncated(needed: Self.size, available: available)
@@ -119,7 +119,7 @@ extension RecordBatchHeader {
     @inlinable
     public var compression: CompressionCodec {
         guard let codec = attributes.assignedCodec else {
-            preconditionFailure("a header with an unknown codec does not come to be")
+            preconditionFailure("decoding rejects unknown codecs")
         }
         return codec
     }

@@ -82,9 +82,9 @@ extension RecordBatchView {
     /// Sets the base offset in place. The CRC does not cover this field.
     @inlinable
     public mutating func stamp(baseOffset: Offset) {
-        precondition(baseOffset >= .zero, "a place in a log")
+        precondition(baseOffset >= .zero, "the offset must not be negative")
         precondition(
-            baseOffset.rawValue < Int64.max - Int64(fields.lastOffsetDelta), "offsets that exist")
+            baseOffset.rawValue < Int64.max - Int64(fields.lastOffsetDelta), "offset overflow")
         fields.baseOffset = baseOffset
         bytes.overwrite(baseOffset.rawValue, at: RecordBatchHeader.At.baseOffset)
     }

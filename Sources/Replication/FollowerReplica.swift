@@ -25,7 +25,7 @@ public struct FollowerReplica: Sendable {
     public init(
         state: AssignedState, logEnd: Offset, acknowledgedEnd: Offset, highWatermark: Offset
     ) {
-        precondition(acknowledgedEnd <= logEnd, "acknowledged is at most what was written")
+        precondition(acknowledgedEnd <= logEnd, "the acknowledged end must not exceed the log end offset")
         leader = state.leader
         leaderEpoch = state.leaderEpoch
         partitionEpoch = state.partitionEpoch
@@ -36,13 +36,13 @@ public struct FollowerReplica: Sendable {
 
     /// Records that fetched batches were appended up to `end`.
     public mutating func appended(upTo end: Offset) {
-        precondition(end >= logEnd, "an append extends the log")
+        precondition(end >= logEnd, "an append must not shorten the log")
         logEnd = end
     }
 
     /// Records that the log below `end` may be acknowledged to the leader.
     public mutating func acknowledged(upTo end: Offset) {
-        precondition(end <= logEnd, "only what was written is acknowledged")
+        precondition(end <= logEnd, "only written records can be acknowledged")
         acknowledgedEnd = max(acknowledgedEnd, end)
     }
 
@@ -71,7 +71,7 @@ public struct FollowerReplica: Sendable {
 
     /// Records that the log was truncated to `end`.
     public mutating func truncated(to end: Offset) {
-        precondition(end <= logEnd, "a truncation shortens the log")
+        precondition(end <= logEnd, "truncation must not extend the log")
         logEnd = end
         acknowledgedEnd = min(acknowledgedEnd, end)
         highWatermark = min(highWatermark, end)
@@ -80,7 +80,7 @@ public struct FollowerReplica: Sendable {
     /// Records that the log was emptied and restarts at `offset`, because the leader has deleted the earlier records.
     /// `acknowledgedEnd` is lower than `offset` if the new start has not been synced yet.
     public mutating func restarted(at offset: Offset, acknowledgedEnd: Offset) {
-        precondition(acknowledgedEnd <= offset, "acknowledged is at most what was written")
+        precondition(acknowledgedEnd <= offset, "the acknowledged end must not exceed the log end offset")
         logEnd = offset
         self.acknowledgedEnd = acknowledgedEnd
         highWatermark = offset
@@ -89,7 +89,7 @@ public struct FollowerReplica: Sendable {
     /// Records a new log start offset. All records below it were committed. Returns true if the high watermark
     /// advanced.
     public mutating func logStartAdvanced(to offset: Offset) -> Bool {
-        precondition(offset <= logEnd, "a log begins at or before its end")
+        precondition(offset <= logEnd, "the log start offset must not exceed the log end offset")
         acknowledgedEnd = max(acknowledgedEnd, offset)
         return leaderHighWatermark(offset)
     }
@@ -97,7 +97,7 @@ public struct FollowerReplica: Sendable {
     /// Applies a newer partition state within the same leader epoch.
     public mutating func stateChanged(_ state: AssignedState) {
         precondition(
-            state.leaderEpoch == leaderEpoch, "another leadership is another follower state")
+            state.leaderEpoch == leaderEpoch, "a new leader epoch requires a new FollowerReplica")
         partitionEpoch = max(partitionEpoch, state.partitionEpoch)
     }
 }

@@ -60,8 +60,8 @@ public struct LeaderReplica: Sendable {
         highWatermark: Offset,
         minInSync: Int, now: Instant
     ) {
-        precondition(highWatermark <= logEnd, "a high watermark lies inside the log")
-        precondition(state.inSyncReplicas.contains(id), "a leader is in its ISR")
+        precondition(highWatermark <= logEnd, "the high watermark must not exceed the log end offset")
+        precondition(state.inSyncReplicas.contains(id), "the leader must be in the ISR")
         self.id = id
         leaderEpoch = state.leaderEpoch
         epochStart = logEnd
@@ -85,14 +85,14 @@ public struct LeaderReplica: Sendable {
 
     /// Records that the leader has appended batches up to `end`.
     public mutating func appended(upTo end: Offset) {
-        precondition(end >= logEnd, "a leader's log only grows")
+        precondition(end >= logEnd, "a leader's log must not shrink")
         logEnd = end
     }
 
     /// Counts the leader's own records below `end` toward the high watermark. They are synced, or only written if the
     /// topic does not require a sync. Returns true if the high watermark advanced.
     public mutating func acknowledgedBySelf(upTo end: Offset) -> Bool {
-        precondition(end <= logEnd, "only what was appended is acknowledged")
+        precondition(end <= logEnd, "only appended records can be acknowledged")
         guard end > ownAcknowledgedEnd else { return false }
         ownAcknowledgedEnd = end
         return advanceHighWatermark()
@@ -226,7 +226,7 @@ public struct LeaderReplica: Sendable {
     ) -> Bool {
         defer { assertInvariants() }
         precondition(
-            state.leaderEpoch == leaderEpoch, "another leadership is another LeaderReplica")
+            state.leaderEpoch == leaderEpoch, "a new leader epoch requires a new LeaderReplica")
         guard state.partitionEpoch >= partitionEpoch else { return false }
         if isAnswer {
             leaving += inSyncReplicas.filter { !state.inSyncReplicas.contains($0) }
@@ -234,7 +234,7 @@ public struct LeaderReplica: Sendable {
             leaving = []
         }
         if state.partitionEpoch > partitionEpoch {
-            precondition(state.inSyncReplicas.contains(id), "a leader is in its ISR")
+            precondition(state.inSyncReplicas.contains(id), "the leader must be in the ISR")
             partitionEpoch = state.partitionEpoch
             inSyncReplicas = state.inSyncReplicas
             isRecovering = state.isRecovering
@@ -322,8 +322,8 @@ public struct LeaderReplica: Sendable {
     }
 
     private func assertInvariants() {
-        precondition(inSyncReplicas.contains(id), "a leader is in its ISR")
-        precondition(highWatermark <= logEnd, "committed is at most what was appended")
-        precondition(ownAcknowledgedEnd <= logEnd, "acknowledged is at most what was appended")
+        precondition(inSyncReplicas.contains(id), "the leader must be in the ISR")
+        precondition(highWatermark <= logEnd, "the high watermark must not exceed the log end offset")
+        precondition(ownAcknowledgedEnd <= logEnd, "the acknowledged end must not exceed the log end offset")
     }
 }

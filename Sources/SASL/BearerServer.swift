@@ -17,12 +17,12 @@ struct BearerServer: Sendable {
     ) throws(LoginRefusal) -> ServerExchange.Step {
         if let refusal { throw refusal }
         guard let text = message.utf8, let (authorizationID, token) = Self.parts(of: text) else {
-            throw LoginRefusal(cause: "the client's message is none of OAUTHBEARER")
+            throw LoginRefusal(cause: "the client sent a malformed OAUTHBEARER message")
         }
         let identity: ProvenIdentity
         do throws(LoginRefusal) {
             guard let token = WebToken(token) else {
-                throw LoginRefusal(cause: "the token is no JSON web token")
+                throw LoginRefusal(cause: "the token is not a valid JWT")
             }
             identity = try token.identity(by: rules, knowledge.tokenKeys, at: knowledge.now)
         } catch {

@@ -85,15 +85,16 @@ public struct UnsignedToken: Hashable, Sendable {
                     parts.map { String($0) }
             } else if option == "unsecuredLoginLifetimeSeconds" {
                 guard let seconds = Int64(value), (1...1 << 32).contains(seconds) else {
-                    throw .init("unsecuredLoginLifetimeSeconds is no number of seconds")
+                    throw .init("unsecuredLoginLifetimeSeconds must be a positive integer")
                 }
                 lifetime = seconds
             }
         }
         guard texts[options["unsecuredLoginPrincipalClaimName"] ?? "sub"]?.isEmpty == false else {
             throw .init(
-                "there is no token: set sasl.oauthbearer.token.endpoint.url=file:///…, "
-                    + "or for development unsecuredLoginStringClaim_sub=\"…\" of the login module")
+                "No OAUTHBEARER token is configured. "
+                    + "Set sasl.oauthbearer.token.endpoint.url=file:///…, or for development set "
+                    + "unsecuredLoginStringClaim_sub=\"…\" in the login module.")
         }
     }
 

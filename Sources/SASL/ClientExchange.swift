@@ -48,7 +48,7 @@ struct ClientExchange: Sendable {
             guard let text = answer.utf8, let shown = ScramText.attributes(text[...])?.first,
                 shown.name == "v", SharedBytes(base64: shown.value) == signature
             else {
-                throw LoginFailure("the server does not know the password: it may be an impostor")
+                throw LoginFailure("the server's SCRAM signature is invalid, so it may be an impostor")
             }
             return nil
         case .tokenShown:
@@ -72,7 +72,7 @@ struct ClientExchange: Sendable {
         else { throw .malformed }
         guard iterations.contains(server.iterations) else {
             throw LoginFailure(
-                "the server asks for \(server.iterations) rounds of hashing, and must for "
+                "the server requires \(server.iterations) SCRAM iterations, but the client accepts "
                     + "\(iterations.lowerBound) to \(iterations.upperBound)")
         }
         let signed = ScramClientFinal.signed(header: first.header, nonce: server.nonce)

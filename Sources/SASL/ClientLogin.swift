@@ -44,7 +44,7 @@ public struct ClientLogin: Sendable {
     ) throws(LoginFailure) {
         let known = SaslAuthenticateRequest.validVersions
         guard let offered, offered.overlaps(known) else {
-            throw LoginFailure("the server takes no logins: security.protocol is not the server's")
+            throw LoginFailure("The server does not support SASL. Check security.protocol.")
         }
         version = min(offered.upperBound, known.upperBound)
         mechanism = credentials.mechanism
@@ -100,10 +100,10 @@ public struct ClientLogin: Sendable {
         case .illegalSaslState:
             throw LoginFailure(
                 answer.errorCode,
-                "the server takes no logins here: security.protocol is not the listener's")
+                "The listener does not use SASL. Set security.protocol to match the listener.")
         default:
             throw LoginFailure(
-                answer.errorCode, "the server refuses a login: \(answer.errorCode.name)")
+                answer.errorCode, "the server rejected the SASL handshake: \(answer.errorCode.name)")
         }
     }
 
@@ -123,7 +123,7 @@ public struct ClientLogin: Sendable {
             return try encodeRequest(
                 request, version: version, correlationID: correlationID, clientID: clientID)
         } catch {
-            throw LoginFailure("the login cannot be sent: \(error)")
+            throw LoginFailure("the SASL request cannot be encoded: \(error)")
         }
     }
 

@@ -15,5 +15,5 @@ public struct LoginFailure: Error, Hashable, Sendable, CustomStringConvertible {
     /// Creates a failure that the client detected itself.
     public init(_ description: String) { self.init(.none, description) }
 
-    static let malformed = LoginFailure("the server's answer to the login makes no sense")
+    static let malformed = LoginFailure("the server sent a malformed SASL response")
 }

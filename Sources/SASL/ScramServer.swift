@@ -33,7 +33,7 @@ struct ScramServer: Sendable {
         _ token: SharedBytes, _ knowledge: LoginKnowledge
     ) throws(LoginRefusal) -> SharedBytes {
         guard let first = ScramClientFirst(token) else {
-            throw LoginRefusal(cause: "the client's first message is none of SCRAM")
+            throw LoginRefusal(cause: "the SCRAM client-first message is malformed")
         }
         let user = Identifier(first.user)
         guard first.authorizationID.isEmpty || Identifier(first.authorizationID) == user else {
@@ -53,11 +53,11 @@ struct ScramServer: Sendable {
         _ token: SharedBytes, _ challenge: Challenge
     ) throws(LoginRefusal) -> SharedBytes {
         guard let final = ScramClientFinal(token) else {
-            throw LoginRefusal(cause: "the client's final message is none of SCRAM")
+            throw LoginRefusal(cause: "the SCRAM client-final message is malformed")
         }
         guard final.nonce == challenge.answer.nonce,
             final.binding == SharedBytes(utf8: challenge.first.header)
-        else { throw LoginRefusal(cause: "the client's final message is of another exchange") }
+        else { throw LoginRefusal(cause: "the SCRAM nonce or channel binding does not match") }
         let text = SharedBytes(
             utf8: "\(challenge.first.bare),\(challenge.answer.text),\(final.signed)")
         let keys = challenge.credential.keys
@@ -72,7 +72,7 @@ struct ScramServer: Sendable {
         }
         guard let signature else {
             throw LoginRefusal(
-                cause: "no user \(challenge.first.user) has this password for \(mechanism.name)")
+                cause: "unknown user or wrong \(mechanism.name) password: \(challenge.first.user)")
         }
         return SharedBytes(utf8: "v=\(signature.base64)")
     }

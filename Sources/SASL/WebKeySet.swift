@@ -32,7 +32,7 @@ public struct WebKeySet: Sendable {
             throw ParseError(description: error.description)
         }
         guard let keys = json["keys"]?.array else {
-            throw ParseError(description: "it has no list named keys")
+            throw ParseError(description: "the JWKS has no 'keys' array")
         }
         entries = keys.prefix(Self.countMax).compactMap { json in
             guard json["use"]?.string ?? "sig" == "sig" else { return nil }
@@ -42,7 +42,7 @@ public struct WebKeySet: Sendable {
         }
         guard !entries.isEmpty else {
             throw ParseError(
-                description: "it has no RSA key of 2048 bits or more and none of P-256")
+                description: "the JWKS has no RSA key of at least 2048 bits and no P-256 key")
         }
     }
 

@@ -60,17 +60,17 @@ struct WebToken {
         try checkSignature(rules, keys)
         let expiry = try checkTimes(rules, at: now)
         if let issuer = rules.issuer, claims["iss"]?.string.map(Identifier.init) != issuer {
-            throw LoginRefusal(cause: "the token is not of the issuer \(issuer)")
+            throw LoginRefusal(cause: "the token was not issued by \(issuer)")
         }
         let audiences = Self.words(claims["aud"], separator: nil).map(Identifier.init)
         guard rules.audiences.isEmpty || rules.audiences.contains(where: audiences.contains) else {
             throw LoginRefusal(
-                cause: "the token is for none of \(rules.audiences.joined(separator: ", "))")
+                cause: "the token's audience is not one of \(rules.audiences.joined(separator: ", "))")
         }
         let scopes = Self.words(claims[rules.scopeClaim], separator: " ").map(Identifier.init)
         guard rules.scopes.allSatisfy(scopes.contains) else {
             throw LoginRefusal(
-                cause: "the token has not all scopes of \(rules.scopes.joined(separator: ", "))")
+                cause: "the token lacks one of the scopes \(rules.scopes.joined(separator: ", "))")
         }
         guard let subject = claims[rules.subjectClaim]?.string, !subject.isEmpty else {
             throw LoginRefusal(cause: "the token has no claim \(rules.subjectClaim)")
@@ -81,18 +81,18 @@ struct WebToken {
     private func checkSignature(_ rules: TokenRules, _ keys: WebKeySet) throws(LoginRefusal) {
         guard !rules.isUnsigned else {
             guard algorithm == "none", signature.isEmpty else {
-                throw LoginRefusal(cause: "the token is signed, and no keys are known to check it")
+                throw LoginRefusal(cause: "the token is signed, but no JWKS is configured")
             }
             return
         }
         guard let known = VerificationKey.Algorithm(rawValue: algorithm) else {
-            throw LoginRefusal(cause: "the token is signed by \(algorithm), not by RS256 or ES256")
+            throw LoginRefusal(cause: "the token's algorithm is \(algorithm), not RS256 or ES256")
         }
         guard let key = keys.key(named: keyID, known) else {
-            throw LoginRefusal(cause: "no key is known that the token names")
+            throw LoginRefusal(cause: "the JWKS has no key that matches the token's key ID")
         }
         guard key.hasSigned(signed, signature) else {
-            throw LoginRefusal(cause: "the token's signature is wrong")
+            throw LoginRefusal(cause: "the token's signature is invalid")
         }
     }
 
@@ -102,18 +102,18 @@ struct WebToken {
     ) throws(LoginRefusal) -> Timestamp {
         let skew = rules.clockSkew.inMilliseconds
         guard let expiry = time("exp") else {
-            throw LoginRefusal(cause: "the token does not say when it expires")
+            throw LoginRefusal(cause: "the token has no expiration time (exp claim)")
         }
         guard now.rawValue < expiry.rawValue + skew else {
             throw LoginRefusal(cause: "the token has expired")
         }
         let issued = time("iat")
         guard issued != nil || rules.isUnsigned else {
-            throw LoginRefusal(cause: "the token does not say when it was issued")
+            throw LoginRefusal(cause: "the token has no issue time (iat claim)")
         }
         for start in [issued, time("nbf")] {
             guard let start, start.rawValue > now.rawValue + skew else { continue }
-            throw LoginRefusal(cause: "the token is of the future")
+            throw LoginRefusal(cause: "the token is not valid yet (iat or nbf claim)")
         }
         return expiry
     }

@@ -16,7 +16,7 @@ public struct LoginTerms: Sendable {
         mechanisms: [SASLMechanism], passwords: [Identifier: String] = [:],
         tokens: TokenRules = TokenRules(), sessionMax: [SASLMechanism: Duration] = [:]
     ) {
-        precondition(!mechanisms.isEmpty, "nobody could log in")
+        precondition(!mechanisms.isEmpty, "a SASL listener needs at least one mechanism")
         self.mechanisms = mechanisms
         self.passwords = passwords
         self.tokens = tokens

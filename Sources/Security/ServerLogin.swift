@@ -5,9 +5,9 @@ public import SASL
 /// The server's authentication state machine for one connection on a SASL listener, like Kafka's
 /// `SaslServerAuthenticator` (KIP-43, 152, 368).
 ///
-///     greeting ──versions──► greeted ──handshake──► proving ──tokens──► proved ──┐
-///         └───────────handshake──────────────────────►▲                          │
-///                                                     └────────handshake─────────┘
+///     initial ──ApiVersions──► awaitingHandshake ──handshake──► authenticating ──tokens──► authenticated
+///        └──────────────────handshake────────────────────────────────►▲                          │
+///                                                                     └────────handshake─────────┘
 ///
 /// Any authentication failure closes the connection. During re-authentication the connection keeps its previous
 /// identity, and the client must use the same principal and mechanism.
@@ -92,8 +92,8 @@ public struct ServerLogin: Sendable {
             (.proving, .token), (.proving, .handshake):
             return .served
         case (.greeting, _), (.greeted, _):
-            return .outOfTurn("the client does not log in: its security.protocol is not SASL's")
-        case (.proving, _): return .outOfTurn("the client asks for more before it has logged in")
+            return .outOfTurn("the client skipped the SASL handshake. Check its security.protocol")
+        case (.proving, _): return .outOfTurn("the client sent a request during SASL authentication")
         }
     }
 
@@ -153,7 +153,7 @@ public struct ServerLogin: Sendable {
         _ token: SharedBytes, _ knowledge: LoginKnowledge, at now: Instant
     ) -> Outcome {
         guard case .proving(var attempt) = phase else {
-            preconditionFailure("tokens come after a handshake")
+            preconditionFailure("a SASL token requires a preceding handshake")
         }
         do throws(LoginRefusal) {
             if let doom = attempt.doom { throw LoginRefusal(told: doom, cause: doom) }

@@ -3,7 +3,7 @@ public import Coordination
 public import InternalRecords
 public import Model
 
-/// An action that the share coordinator's state machine asks its driver to perform. Effects are performed in order.
+/// An action that the share coordinator's state machine returns for its driver to perform. Effects run in order.
 public enum ShareStateEffect: Equatable, Sendable {
     /// Sends a response once all earlier writes for the share partition are committed.
     case reply(Ticket, ShareStateReply)

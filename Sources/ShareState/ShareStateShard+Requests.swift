@@ -98,7 +98,7 @@ extension ShareStateShard {
         _ key: ShareStateKey, _ write: ShareStateWrite, _ answer: ShareStateAnswer,
         _ time: Timestamp
     ) -> [ShareStateEffect] {
-        guard let entry = entries[key] else { preconditionFailure("only what is known is changed") }
+        guard let entry = entries[key] else { preconditionFailure("the share partition must exist") }
         var after = entry.state
         after.apply(write)
         guard after.batches.list.count <= Self.batchesMax else {

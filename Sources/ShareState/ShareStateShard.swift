@@ -2,8 +2,8 @@ internal import Coordination
 public import InternalRecords
 public import Model
 
-/// The state machine for the share partitions stored in one `__share_group_state` partition. Kafka's equivalent is
-/// `ShareCoordinatorShard`.
+/// The state machine for the share partitions stored in one `__share_group_state` partition. Kafka's class
+/// has the same name.
 ///
 /// Each event has a method that returns the effects to perform, in order. The shard never reads a clock or blocks.
 /// Stored state changes only by replay: the driver appends a write's records and passes them to `appended` before it
@@ -14,7 +14,7 @@ public struct ShareStateShard: Sendable {
     /// The maximum number of state batches per share partition; more would not fit in one record. Partition leaders
     /// limit their in-flight records to the same number (`SharePartition.runsMax`).
     public static let batchesMax = 40_000
-    /// The valid start offsets, where -1 means not yet known. The upper bound, which no real log reaches, leaves room
+    /// The valid start offsets, where -1 means not yet known. The upper bound, which no real log reaches, allows us
     /// to count the records after the start offset without overflow.
     static let startOffsets = Offset.none...(Offset(.max) - Int64(Int32.max))
     /// The maximum number of share partitions that one maintenance round snapshots or deletes.

@@ -22,12 +22,12 @@ struct DeliveryRuns: Sendable {
 
     /// Appends a run, merging it with the last one if possible.
     mutating func append(_ run: DeliveryRun) {
-        precondition(run.first < run.end, "a run has records")
+        precondition(run.first < run.end, "an in-flight batch must not be empty")
         guard let last = all.last else {
             all.append(run)
             return
         }
-        precondition(last.end <= run.first, "runs are in order")
+        precondition(last.end <= run.first, "in-flight batches must be appended in offset order")
         if run.continues(last) { all[all.count - 1].end = run.end } else { all.append(run) }
     }
 

@@ -53,7 +53,7 @@ extension SharePartition {
         let deliveriesMax = settings.deliveriesMax
         runs.change(range) { run in
             guard case .acquired(let lock) = run.state else {
-                preconditionFailure("only what a member has is settled")
+                preconditionFailure("only acquired records can be acknowledged")
             }
             let isLast = outcome == .available && run.deliveries >= deliveriesMax
             run.state = .settling(lock, isLast ? .archived : outcome, isSent: false)
@@ -63,7 +63,7 @@ extension SharePartition {
     private mutating func renew(_ range: Range<Offset>, until deadline: Instant) {
         runs.change(range) { run in
             guard case .acquired(var lock) = run.state else {
-                preconditionFailure("only what a member has is renewed")
+                preconditionFailure("only the locks of acquired records can be renewed")
             }
             lock.until = deadline
             run.state = .acquired(lock)

@@ -31,7 +31,7 @@ extension SharePartition {
 
     /// Completes the write in flight. Returns the tickets of the requests whose acknowledgements it carried.
     public mutating func writeEnded(isStored: Bool, now: Instant) -> [Ticket] {
-        guard let tickets = sent else { preconditionFailure("a write ends once") }
+        guard let tickets = sent else { preconditionFailure("a write must be in flight") }
         defer { assertInvariants() }
         sent = nil
         var free: Offset?
@@ -67,11 +67,11 @@ extension SharePartition {
     public var isStoring: Bool { sent != nil || wantsWrite }
 
     func assertInvariants() {
-        assert(startOffset <= endOffset, "the start lies before the end")
-        assert((startOffset == endOffset) == runs.isEmpty, "records in delivery are in runs")
+        assert(startOffset <= endOffset, "the start offset must not exceed the end offset")
+        assert((startOffset == endOffset) == runs.isEmpty, "in-flight records must be tracked")
         assert(runs.all.first.map { !$0.isOver && $0.first == startOffset } ?? true)
         assert(runs.all.last.map { $0.end <= endOffset } ?? true)
-        assert(runs.areInOrder, "runs are in order, and none continues the one before")
+        assert(runs.areInOrder, "in-flight batches must be sorted and merged")
     }
 }
 

@@ -33,7 +33,7 @@ public enum ShareSessionRefusal: Error, Equatable {
 }
 
 /// The share sessions of this broker (KIP-932). Within a session, requests list only added and removed partitions.
-/// Kafka's equivalent is `ShareSessionCache`.
+/// Kafka's class has the same name.
 ///
 /// A session ends when the member or its connection closes it. The member's acquired records are then released.
 public struct ShareSessions: Sendable {

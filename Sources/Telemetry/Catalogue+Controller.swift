@@ -7,7 +7,7 @@ extension Catalogue {
         "Partitions without a leader.")
     public static let preferredReplicaImbalance = MetricDefinition(
         "kafka_controller_kafkacontroller_preferredreplicaimbalancecount", .gauge,
-        "Partitions that are not led by their first replica.")
+        "Partitions whose leader is not the preferred replica.")
     public static let activeBrokers = MetricDefinition(
         "kafka_controller_kafkacontroller_activebrokercount", .gauge,
         "Registered brokers that are not fenced.")
@@ -16,19 +16,19 @@ extension Catalogue {
         "Registered brokers that are fenced.")
     public static let globalTopics = MetricDefinition(
         "kafka_controller_kafkacontroller_globaltopiccount", .gauge,
-        "Topics of the cluster.")
+        "Number of topics in the cluster.")
     public static let globalPartitions = MetricDefinition(
         "kafka_controller_kafkacontroller_globalpartitioncount", .gauge,
-        "Partitions of the cluster.")
+        "Number of partitions in the cluster.")
     public static let metadataErrors = MetricDefinition(
         "kafka_controller_kafkacontroller_metadataerrorcount", .gauge,
-        "Errors while metadata was applied; must be 0.")
+        "Errors in applying metadata records. Must be 0.")
     public static let lastAppliedRecordOffset = MetricDefinition(
         "kafka_controller_kafkacontroller_lastappliedrecordoffset", .gauge,
         "Last offset of the metadata log that this controller applied.")
     public static let lastCommittedRecordOffset = MetricDefinition(
         "kafka_controller_kafkacontroller_lastcommittedrecordoffset", .gauge,
-        "Last committed offset of the metadata log known here.")
+        "Last committed offset of the metadata log that this controller knows.")
     public static let lastAppliedRecordTimestamp = MetricDefinition(
         "kafka_controller_kafkacontroller_lastappliedrecordtimestamp", .gauge,
         "When the last applied record was appended, in milliseconds since 1970.")
@@ -37,19 +37,19 @@ extension Catalogue {
         "Age of the last applied record in milliseconds; 0 on the active controller.")
     public static let timedOutHeartbeats = MetricDefinition(
         "kafka_controller_kafkacontroller_timedoutbrokerheartbeatcount", .gauge,
-        "Broker heartbeats that were not answered in time.")
+        "Broker sessions that expired because no heartbeat arrived in time.")
     public static let newActiveControllers = MetricDefinition(
         "kafka_controller_kafkacontroller_newactivecontrollerscount", .gauge,
-        "Controllers seen to become active since this process started.")
+        "Controller elections that this node has observed since it started.")
     public static let controllerEventsStarted = MetricDefinition(
         "kafka_controller_kafkacontroller_eventqueueoperationsstartedcount", .gauge,
-        "Operations the controller began.")
+        "Operations that the controller has started.")
     public static let controllerEventsTimedOut = MetricDefinition(
         "kafka_controller_kafkacontroller_eventqueueoperationstimedoutcount", .gauge,
-        "Operations that timed out before the controller began them.")
+        "Controller operations that timed out while waiting for a commit.")
     public static let uncleanElections = MetricDefinition(
         "kafka_controller_controllerstats_uncleanleaderelections_total", .counter,
-        "Leaders chosen outside the in-sync replicas: data may be lost.")
+        "Leaders elected from outside the ISR. Such an election can lose data.")
 
     static let controllerTable: [MetricDefinition] = [
         activeControllerCount, offlinePartitions, preferredReplicaImbalance, activeBrokers,

@@ -11,40 +11,40 @@ extension Catalogue {
         "Connections closed by listener.")
     public static let connectionsRefused = MetricDefinition(
         "martlet_connections_refused_total", .counter, labels: ["listener", "reason"],
-        "Connections refused by a limit.")
+        "Connections rejected because a connection limit was reached.")
     public static let framesRefused = MetricDefinition(
         "martlet_frames_refused_total", .counter, labels: ["listener", "reason"],
-        "Frames that were no request of ours.")
+        "Frames rejected because they were not valid requests.")
     public static let logins = MetricDefinition(
         "kafka_server_socketservermetrics_successful_authentication_total", .counter,
         labels: ["listener"],
-        "Clients that have logged in.")
+        "Successful authentications.")
     public static let loginsFailed = MetricDefinition(
         "kafka_server_socketservermetrics_failed_authentication_total", .counter,
         labels: ["listener"],
-        "Clients that were not let in.")
+        "Failed authentications.")
     public static let loginRenewals = MetricDefinition(
         "kafka_server_socketservermetrics_successful_reauthentication_total", .counter,
         labels: ["listener"],
-        "Clients that have logged in anew on their connection.")
+        "Successful re-authentications.")
     public static let loginRenewalsFailed = MetricDefinition(
         "kafka_server_socketservermetrics_failed_reauthentication_total", .counter,
         labels: ["listener"],
-        "Clients that were refused when they did so.")
+        "Failed re-authentications.")
     public static let sessionsExpired = MetricDefinition(
         "kafka_server_socketservermetrics_expired_connections_killed_total", .counter,
         labels: ["listener"],
-        "Connections closed because their session had run out.")
+        "Connections closed because their SASL session expired.")
     public static let readsPaused = MetricDefinition(
         "martlet_reads_paused_total", .counter, labels: ["reason"],
-        "Times a connection was not read because a limit was reached.")
+        "Times that the broker paused reading from a connection because a limit was reached.")
 
     public static let memoryPoolUsed = MetricDefinition(
         "kafka_network_socketserver_memorypoolused", .gauge,
-        "Bytes of clients' requests that are not answered yet.")
+        "Bytes held by client requests that are in flight.")
     public static let memoryPoolAvailable = MetricDefinition(
         "kafka_network_socketserver_memorypoolavailable", .gauge,
-        "Bytes of further requests before clients are not read any more.")
+        "Bytes of request memory left before the broker stops reading from clients.")
 
     public static let responseMemoryUsed = MetricDefinition(
         "martlet_response_memory_bytes", .gauge,

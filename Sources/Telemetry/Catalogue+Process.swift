@@ -4,7 +4,7 @@ extension Catalogue {
         "0 not running, 1 starting, 2 recovery, 3 running, 6 controlled shutdown, 7 shutting down.")
     public static let clusterID = MetricDefinition(
         "kafka_server_kafkaserver_clusterid", .gauge, labels: ["clusterId"],
-        "1, with the cluster's id as label.")
+        "Always 1. The label holds the cluster ID.")
     public static let droppedLogLines = MetricDefinition(
         "martlet_dropped_log_lines_total", .counter,
         "Log lines dropped because standard error was not read fast enough.")

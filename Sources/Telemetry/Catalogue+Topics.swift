@@ -25,16 +25,16 @@ extension Catalogue {
         "Partitions in produce requests that failed.")
     public static let failedFetchRequests = MetricDefinition(
         "kafka_server_brokertopicmetrics_failedfetchrequests_total", .counter, labels: ["topic"],
-        "Partitions in fetch requests that failed for a reason that is no client's.")
+        "Partitions in fetch requests that failed with a server-side error.")
     public static let invalidMagic = MetricDefinition(
         "kafka_server_brokertopicmetrics_invalidmagicnumberrecords_total", .counter,
-        "Batches refused for their format number.")
+        "Batches rejected because of an invalid magic number.")
     public static let invalidCRC = MetricDefinition(
         "kafka_server_brokertopicmetrics_invalidmessagecrcrecords_total", .counter,
-        "Batches refused for their checksum.")
+        "Batches rejected because of an invalid CRC.")
     public static let invalidOffsetOrSequence = MetricDefinition(
         "kafka_server_brokertopicmetrics_invalidoffsetorsequencerecords_total", .counter,
-        "Batches refused for offsets or sequence numbers.")
+        "Batches rejected because of invalid offsets or sequence numbers.")
 
     static let topicsTable: [MetricDefinition] = [
         messagesIn, bytesIn, bytesOut, replicationBytesIn, replicationBytesOut,

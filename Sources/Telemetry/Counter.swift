@@ -11,7 +11,7 @@ public final class Counter: Sendable {
 
     /// Adds `amount`, which must not be negative. Must be called on the owning loop.
     public func add(_ amount: Int64 = 1) {
-        assert(amount >= 0, "a counter only grows")
+        assert(amount >= 0, "a counter must not decrease")
         cell.store(cell.load(ordering: .relaxed) &+ amount, ordering: .relaxed)
     }
 

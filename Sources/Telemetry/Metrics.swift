@@ -95,8 +95,8 @@ public final class Metrics: Sendable {
         _ metric: MetricDefinition, _ cell: MetricDefinition.Cell, _ labels: [String],
         _ change: (inout Series) -> Void
     ) {
-        precondition(metric.kind.cell == cell, "\(metric.name) is a metric of another kind")
-        precondition(labels.count <= metric.labels.count, "\(metric.name) has no such label")
+        precondition(metric.kind.cell == cell, "\(metric.name) is a different kind of metric")
+        precondition(labels.count <= metric.labels.count, "\(metric.name) was given too many labels")
         let key = Key(name: metric.name, labels: labels)
         series.withLock { table in
             guard table[key] != nil || table.count < Self.seriesMax else { return }

@@ -135,7 +135,7 @@ struct AccessRequest {
             for principal in arguments.values("\(word)-principal") {
                 guard principal.split(separator: ":", maxSplits: 1).count == 2 else {
                     throw .usage(
-                        "\(principal) is not a principal: write its type too, as in User:\(principal)"
+                        "\(principal) is not a principal. Include the type, as in User:\(principal)"
                     )
                 }
                 for host in hosts.isEmpty ? [AccessRule.wildcard.text] : hosts {

@@ -35,8 +35,8 @@ enum ClusterTool: Tool {
             unregistered = BrokerID(Int32(id))
         case "unregister-controller":
             throw .failed(
-                "unregister-controller needs a metadata.version of Kafka 4.4, which this version "
-                    + "does not serve yet")
+                "unregister-controller requires a metadata.version of Kafka 4.4, which this "
+                + "version does not support yet")
         default: throw invalidSubcommand(word)
         }
         if word == "api-versions" { return try await BrokerApiVersions.run(arguments, on: host) }

@@ -69,7 +69,7 @@ enum Configs: Tool {
             if !areCredentials {
                 for (key, value) in try QuotaConfigs.limits(changes)
                 where value != nil && QuotaConfigs.withoutEffect.contains(key) {
-                    host.output.error("WARN: \(key) is kept, but has no effect in this version.")
+                    host.output.error("WARN: \(key) is stored, but this version does not enforce it.")
                 }
             }
             admin = try await host.admin(arguments)
@@ -183,7 +183,7 @@ enum Configs: Tool {
                 // it times out.
                 guard ids.contains(name) else {
                     throw .failed(
-                        "Broker \(name) does not run; those that do are \(ids.joined(separator: ", "))"
+                        "Broker \(name) is not running. Running brokers: \(ids.joined(separator: ", "))"
                     )
                 }
                 return [name]

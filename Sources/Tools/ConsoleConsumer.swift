@@ -16,32 +16,32 @@ enum ConsoleConsumer: Tool {
         Flag(
             "command-property", .values("k=v"), "A consumer property.",
             aliases: ["consumer-property"]),
-        Flag("topic", .value("name"), "The topic to read."),
-        Flag("include", .value("regex"), "Topics to read.", aliases: ["whitelist"]),
-        Flag("partition", .value("number"), "Only this partition."),
-        Flag("offset", .value("offset"), "Where to begin: a number, earliest or latest."),
-        Flag("from-beginning", "Begin with the oldest record."),
-        Flag("max-messages", .value("number"), "End after so many."),
-        Flag("timeout-ms", .value("ms"), "End if no record comes for so long."),
+        Flag("topic", .value("name"), "The topic to consume."),
+        Flag("include", .value("regex"), "A regular expression for the topics to consume.", aliases: ["whitelist"]),
+        Flag("partition", .value("number"), "Consume only this partition."),
+        Flag("offset", .value("offset"), "The start offset: a number, earliest or latest."),
+        Flag("from-beginning", "Start at the earliest offset."),
+        Flag("max-messages", .value("number"), "Exit after this many records."),
+        Flag("timeout-ms", .value("ms"), "Exit if no record arrives in this time."),
         Flag(
             "group", .value("id"),
-            "Read as a member of this group, and commit what was printed. Without it all partitions "
-                + "are read."),
+            "The consumer group to join and commit offsets for. Without a group, the tool "
+            + "consumes all partitions."),
         Flag("isolation-level", .value("level"), "read_committed or read_uncommitted."),
         Flag(
             "formatter", .value("class"),
             "Default-, NoOp-, Offsets-, GroupMetadata-, TransactionLog- or ShareGroupStateMessageFormatter."
         ),
         Flag(
-            "formatter-property", .values("k=v"), "How records are printed.",
+            "formatter-property", .values("k=v"), "A formatter property, such as print.key=true.",
             aliases: ["property"]),
-        Flag("formatter-config", .value("file"), "How records are printed, as properties."),
+        Flag("formatter-config", .value("file"), "A file of formatter properties."),
         Flag(
             "key-deserializer", .value("class"),
-            "What keys are: StringDeserializer, LongDeserializer, ..."),
-        Flag("value-deserializer", .value("class"), "What values are, likewise."),
-        Flag("skip-message-on-error", "Go on after a record that cannot be read."),
-        Flag("enable-systest-events", "No effect; kept for scripts."),
+            "The key deserializer, such as StringDeserializer or LongDeserializer."),
+        Flag("value-deserializer", .value("class"), "The value deserializer."),
+        Flag("skip-message-on-error", "Skip unreadable records instead of exiting."),
+        Flag("enable-systest-events", "Ignored. Accepted for compatibility."),
     ]
 
     static func run(
@@ -189,7 +189,7 @@ private struct Printer {
 
     private var isDone: Bool { limit.map { count >= $0 } ?? false }
 
-    /// Prints records until the limit is reached, no record arrives within the timeout `patience`, or the user
+    /// Prints records until the limit is reached, no record arrives within `patience`, or the user
     /// interrupts the tool. Returns the exit code.
     mutating func run(_ consumer: Consumer, patience: Duration?) async -> Int32 {
         while !isDone {

@@ -22,7 +22,7 @@ enum ConsoleProducer: Tool {
             "reader-property", .values("k=v"), "A line reader property, such as parse.key=true.",
             aliases: ["property"]),
         Flag("reader-config", .value("file"), "A file of line reader properties."),
-        Flag("line-reader", .gone(insteadUse: "--reader-property; classes are Java's"), ""),
+        Flag("line-reader", .gone(insteadUse: "--reader-property"), ""),
         Flag(
             "compression-codec", .optional("codec"),
             "none, gzip, snappy, lz4 or zstd. Without a value: gzip."),

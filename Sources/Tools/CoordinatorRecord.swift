@@ -54,7 +54,7 @@ struct CoordinatorRecord {
         } catch let failure as Failure {
             throw failure
         } catch {
-            preconditionFailure("reading throws nothing else: \(error)")
+            preconditionFailure("unexpected error type while decoding: \(error)")
         }
     }
 

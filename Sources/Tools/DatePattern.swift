@@ -119,7 +119,7 @@ struct DatePattern: Hashable, Sendable {
         case "m": at.minute
         case "s": at.second
         case "S": at.millisecond
-        default: preconditionFailure("\(letter) is none of the letters that are let in")
+        default: preconditionFailure("\(letter) is not a supported pattern letter")
         }
     }
 

@@ -50,11 +50,11 @@ enum DelegationTokens: Tool {
         let owners = try principals("owner-principal", arguments)
         let renewers = try principals("renewer-principal", arguments)
         guard action == "describe" || owners.count <= 1 else {
-            throw .usage("A token has one owner")
+            throw .usage("A token can have only one owner")
         }
         let hmac = try arguments.value("hmac").map { text throws(ToolFailure) in
             guard let bytes = SharedBytes(base64: text) else {
-                throw .usage("Argument '\(text)' of option hmac is no base64")
+                throw .usage("Argument '\(text)' of option hmac is not valid base64")
             }
             return bytes
         }
@@ -93,7 +93,7 @@ enum DelegationTokens: Tool {
     ) throws(ToolFailure) -> [Identifier] {
         let names = arguments.values(flag).map(trimmed)
         for name in names where name.split(separator: ":", maxSplits: 1).count < 2 {
-            throw .usage("\(name) is not a principal: write its type too, as in User:\(name)")
+            throw .usage("\(name) is not a principal. Include the type, as in User:\(name)")
         }
         return names.map(Identifier.init)
     }

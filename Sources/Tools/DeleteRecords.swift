@@ -10,8 +10,8 @@ enum DeleteRecords: Tool {
         Flag.bootstrapServer, Flag.commandConfig, Flag.zookeeper,
         Flag(
             "offset-json-file", .value("file"),
-            "Offsets as {\"partitions\":[{\"topic\":\"t\",\"partition\":0,\"offset\":5}]}; -1 for all "
-                + "that is committed.", isRequired: true),
+            "Offsets as {\"partitions\":[{\"topic\":\"t\",\"partition\":0,\"offset\":5}]}; -1 means "
+            + "the high watermark.", isRequired: true),
     ]
 
     static func run(

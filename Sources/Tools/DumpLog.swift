@@ -8,20 +8,20 @@ enum DumpLog: Tool {
     static let name = "dump-log"
     static let summary = "Print the contents of log segments, indexes and snapshots."
     static let flags = [
-        Flag("files", .value("a,b,..."), "The files.", isRequired: true),
+        Flag("files", .value("a,b,..."), "The files to dump.", isRequired: true),
         Flag("print-data-log", "Show keys and values."),
         Flag("deep-iteration", "Show each record, not only the batches."),
         Flag("cluster-metadata-decoder", "Show the metadata log's records."),
         Flag("offsets-decoder", "Show the records of __consumer_offsets."),
         Flag("transaction-log-decoder", "Show the records of __transaction_state."),
         Flag("share-group-state-decoder", "Show the records of __share_group_state."),
-        Flag("skip-record-metadata", "Show keys and values alone."),
-        Flag("index-sanity-check", "Only check that the index files are sane."),
+        Flag("skip-record-metadata", "Show only keys and values."),
+        Flag("index-sanity-check", "Only run a sanity check on the index files."),
         Flag("verify-index-only", "Only check index files against the log."),
-        Flag("max-bytes", .value("number"), "Read so much of each log file."),
-        Flag("max-message-size", .value("number"), "The largest batch that is read."),
-        Flag("value-decoder-class", .value("class"), "No effect: bytes are printed as they are."),
-        Flag("key-decoder-class", .value("class"), "No effect: bytes are printed as they are."),
+        Flag("max-bytes", .value("number"), "The maximum bytes to read from each log file."),
+        Flag("max-message-size", .value("number"), "The maximum batch size to read."),
+        Flag("value-decoder-class", .value("class"), "Ignored. Bytes are printed as text."),
+        Flag("key-decoder-class", .value("class"), "Ignored. Bytes are printed as text."),
         Flag(
             "remote-log-metadata-decoder",
             .notYet(needs: "tiered storage"), ""),

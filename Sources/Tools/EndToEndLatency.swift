@@ -16,12 +16,12 @@ enum EndToEndLatency: Tool {
     static let flags = [
         Flag.bootstrapServer,
         Flag("command-config", .value("file"), "Client properties."),
-        Flag("topic", .value("name"), "The topic; it is made if it is not there."),
-        Flag("num-records", .value("number"), "How many records."),
+        Flag("topic", .value("name"), "The topic. It is created if it does not exist."),
+        Flag("num-records", .value("number"), "The number of records."),
         Flag("producer-acks", .value("acks"), "1 or all."),
         Flag("record-size", .value("bytes"), "Size of each value."),
         Flag("record-key-size", .value("bytes"), "Size of each key; 0: no key."),
-        Flag("num-headers", .value("number"), "Headers of each record."),
+        Flag("num-headers", .value("number"), "The number of headers per record."),
         Flag("record-header-key-size", .value("bytes"), "Size of each header's key."),
         Flag("record-header-size", .value("bytes"), "Size of each header's value; -1: null."),
     ]
@@ -68,11 +68,11 @@ enum EndToEndLatency: Tool {
             throw .usage("broker_list topic num_records producer_acks record_size are needed")
         }
         for name in words where arguments.has(name) {
-            throw .usage("Option \"[\(name)]\" can't be used with words in its place")
+            throw .usage("Option \"[\(name)]\" can't be used with positional arguments")
         }
         host.output.error(
-            "WARNING: arguments without names are deprecated and may go; use --bootstrap-server and "
-                + "the others instead.")
+            "WARNING: Positional arguments are deprecated and may be removed. Use named "
+            + "options such as --bootstrap-server instead.")
         let named = zip(words, arguments.positionals).map { "--\($0)=\($1)" }
         return try Arguments(named, flags: flags)
     }

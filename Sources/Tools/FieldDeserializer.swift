@@ -22,7 +22,7 @@ enum FieldDeserializer: Sendable, Hashable {
         let name = className.split(separator: ".").last.map(String.init) ?? ""
         guard let known = Self.byClass[name] else {
             let all = Self.byClass.keys.sorted().joined(separator: ", ")
-            throw .usage("There is no deserializer \(className) here, only \(all)")
+            throw .usage("Unknown deserializer \(className). Supported deserializers: \(all)")
         }
         self = known
     }

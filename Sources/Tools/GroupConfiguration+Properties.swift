@@ -45,12 +45,12 @@ extension ConsumerConfiguration {
             }
             guard let known else {
                 let all = Assignor.allCases.map(\.rawValue).joined(separator: ", ")
-                throw .failed("partition.assignment.strategy=\(text): must be some of \(all)")
+                throw .failed("partition.assignment.strategy=\(text): must list assignors from \(all)")
             }
             found.append(known)
         }
         guard !found.isEmpty else {
-            throw .failed("partition.assignment.strategy=: names no assignor")
+            throw .failed("partition.assignment.strategy=: must list at least one assignor")
         }
         return found
     }

@@ -28,7 +28,7 @@ struct IndexDump {
     mutating func run() throws(FileError) {
         let size = try file.size()
         guard size <= Self.bytesMax, size % Int64(entrySize) == 0 else {
-            problems.append("\(path): \(size) bytes are not a whole number of entries")
+            problems.append("\(path): the size \(size) is too large or not a multiple of the entry size")
             return
         }
         if options.isSanityCheck {
@@ -101,7 +101,7 @@ enum TableDump {
         let size = try file.size()
         guard size <= bytesMax else {
             throw FileError(
-                .failed, operation: "read", path: file.path, reason: "\(size) bytes are too many")
+                .failed, operation: "read", path: file.path, reason: "the file is too large (\(size) bytes)")
         }
         return try file.read(at: 0, count: Int(size))
     }

@@ -26,7 +26,7 @@ public enum JavaOptions {
             let reason = (error as? FileError)?.reason ?? "\(error)"
             throw SettingProblem(
                 "KAFKA_OPTS", value: String(option),
-                allowed: "a file of logins that can be read: \(reason)")
+                allowed: "a readable JAAS configuration file: \(reason)")
         }
         return filled
     }

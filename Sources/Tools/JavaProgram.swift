@@ -16,13 +16,13 @@ struct JavaProgram: Sendable {
             name: "connect-standalone", purpose: "runs connectors",
             arguments: "/mnt/worker.properties /mnt/connector.properties"),
         JavaProgram(
-            name: "connect-mirror-maker", purpose: "runs the connectors that copy topics",
+            name: "connect-mirror-maker", purpose: "runs the MirrorMaker connectors",
             arguments: "/mnt/mm2.properties"),
         JavaProgram(
-            name: "connect-plugin-path", purpose: "looks for connectors",
+            name: "connect-plugin-path", purpose: "lists connector plugins",
             arguments: "list --plugin-path /mnt"),
         JavaProgram(
-            name: "trogdor", purpose: "runs the tests of Kafka's own makers",
+            name: "trogdor", purpose: "runs Kafka's test workloads",
             arguments: "agent -c /mnt/trogdor.conf -n node0"),
     ]
 
@@ -32,8 +32,8 @@ struct JavaProgram: Sendable {
 
     /// The error message that is printed instead of running the program.
     var answer: String {
-        "\(name) \(purpose), which are classes of Java, and there is no JVM here: start Kafka's own, "
-            + "with this cluster's bootstrap.servers, as by \(command)"
+        "\(name) \(purpose), which are Java classes. Martlet has no JVM. Run Kafka's version "
+        + "with this cluster's bootstrap.servers, for example: \(command)"
     }
 
     /// The Docker command that runs Kafka's version of the program.

@@ -11,10 +11,10 @@ enum LeaderElection: Tool {
         Flag(
             "command-config", .value("file"), "Client properties.",
             aliases: ["admin.config", "config-file"]),
-        Flag("election-type", .value("preferred|unclean"), "Which leader to elect."),
+        Flag("election-type", .value("preferred|unclean"), "The election type."),
         Flag("topic", .value("name"), "The topic, with --partition."),
         Flag("partition", .value("number"), "The partition, with --topic."),
-        Flag("all-topic-partitions", "Elect for all partitions."),
+        Flag("all-topic-partitions", "Run the election for all partitions."),
         Flag(
             "path-to-json-file", .value("file"),
             "Partitions as {\"partitions\":[{\"topic\":\"t\",\"partition\":0}]}."),

@@ -79,7 +79,7 @@ extension MetadataQuorum {
             throw .usage("argument --controller-directory-id/-d is required")
         }
         guard let directory = UUID(text) else {
-            throw .failed("Failed to parse --controller-directory-id: '\(text)' is no id")
+            throw .failed("Failed to parse --controller-directory-id: '\(text)' is not a valid UUID")
         }
         let admin = try await host.admin(arguments)
         if !arguments.has("dry-run") {

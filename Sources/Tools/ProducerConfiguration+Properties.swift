@@ -30,7 +30,7 @@ extension ProducerConfiguration {
                 }
                 compression = codec
             case "transactional.id":
-                throw .failed("transactional.id: this producer has no transactions yet")
+                throw .failed("transactional.id: this property is not supported yet")
             default: break
             }
         }

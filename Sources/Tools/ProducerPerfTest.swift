@@ -15,27 +15,27 @@ enum ProducerPerfTest: Tool {
         Flag(
             "command-property", .list("k=v"), "Producer properties.",
             aliases: ["producer-props"]),
-        Flag("topic", .value("name"), "The topic to write to.", isRequired: true),
-        Flag("num-records", .value("number"), "How many records.", isRequired: true),
+        Flag("topic", .value("name"), "The topic to produce to.", isRequired: true),
+        Flag("num-records", .value("number"), "The number of records.", isRequired: true),
         Flag(
-            "throughput", .value("number"), "Records each second at most; -1: as many as go.",
+            "throughput", .value("number"), "The maximum records per second, or -1 for no limit.",
             isRequired: true),
         Flag("record-size", .value("bytes"), "Size of each value."),
-        Flag("payload-file", .value("file"), "Values to choose from, one each line."),
-        Flag("payload-delimiter", .value("text"), "What separates the file's values."),
-        Flag("payload-monotonic", "Values are numbers that rise."),
-        Flag("record-key-range", .value("number"), "Keys are the numbers from 0 up to this one."),
+        Flag("payload-file", .value("file"), "A file of record values, one per line."),
+        Flag("payload-delimiter", .value("text"), "The delimiter in the payload file."),
+        Flag("payload-monotonic", "Use increasing integers as values."),
+        Flag("record-key-range", .value("number"), "Use keys from 0 to this number, exclusive."),
         Flag(
             "key-distribution", .value("name"),
-            "none, range (one after the other, the default of a range) or random."),
-        Flag("random-seed", .value("number"), "What values and random keys begin with."),
-        Flag("reporting-interval", .value("ms"), "How often to print."),
-        Flag("warmup-records", .value("number"), "Records that the steady state leaves out."),
-        Flag("print-metrics", "No effect: the broker has them."),
-        Flag("transactional-id", .value("id"), "Write in transactions of this id."),
+            "none, range (sequential; the default with --record-key-range) or random."),
+        Flag("random-seed", .value("number"), "The seed for random values and keys."),
+        Flag("reporting-interval", .value("ms"), "The interval between progress reports."),
+        Flag("warmup-records", .value("number"), "The records to exclude from steady-state results."),
+        Flag("print-metrics", "Ignored. Use the broker's metrics instead."),
+        Flag("transactional-id", .value("id"), "Use transactions with this transactional id."),
         Flag(
             "transaction-duration-ms", .value("ms"),
-            "Commit after so long, 3000 if only the id is given."),
+            "The duration of each transaction. Default with --transactional-id: 3000."),
     ]
 
     /// The transactional ID that Kafka's tool uses if only a transaction duration is given.

@@ -38,7 +38,7 @@ public enum PropertyVariables {
     ) throws(SettingProblem) -> Properties {
         let text = try text(provider, path)
         do { return try Properties(parsing: text) } catch {
-            throw problem(provider, path, "a file of properties: \(error)")
+            throw problem(provider, path, "a valid properties file: \(error)")
         }
     }
 
@@ -46,7 +46,7 @@ public enum PropertyVariables {
         _ provider: ConfigProvider, _ path: String
     ) throws(SettingProblem) -> String {
         do { return try LinuxFileSystem().text(of: path) } catch {
-            throw problem(provider, path, "a file that can be read: \(error.reason)")
+            throw problem(provider, path, "a readable file: \(error.reason)")
         }
     }
 

@@ -104,7 +104,7 @@ extension ReassignmentRun {
             "Successfully started partition reassignment\(plural(plan.entries.count)) for \(names)")
     }
 
-    /// Moves replicas to their target log directories. It retries until the timeout `patience`, because a reassigned
+    /// Moves replicas to their target log directories. It retries until `patience` expires, because a reassigned
     /// replica may not exist on its new broker yet.
     private func place(within patience: Duration) async throws(ToolFailure) {
         var left = placed

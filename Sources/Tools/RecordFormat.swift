@@ -26,7 +26,7 @@ struct RecordFormat: Sendable {
             let name = className.split { $0 == "." || $0 == "$" }.last.map(String.init) ?? ""
             guard let known = Self.byClass[name] else {
                 let all = Self.byClass.keys.sorted().joined(separator: ", ")
-                throw .usage("There is no formatter \(className) here, only \(all)")
+                throw .usage("Unknown formatter \(className). Supported formatters: \(all)")
             }
             self = known
         }
@@ -180,7 +180,7 @@ struct RecordFormat: Sendable {
             return
         }
         guard let text = deserializer.text(of: field) else {
-            throw Fault(reason: "\(field.count) bytes are no \(deserializer)")
+            throw Fault(reason: "\(field.count) bytes cannot be deserialized as \(deserializer)")
         }
         bytes += text.utf8
     }

@@ -44,11 +44,11 @@ enum ScramConfigs {
         entropy: any Entropy
     ) async throws(ToolFailure) -> String {
         guard subject.map(\.row.kind) == [.user] else {
-            throw .failed("Only users have SCRAM credentials, and not together with clients")
+            throw .failed("SCRAM credentials can be set only for users, without a client entity")
         }
         guard let user = subject[0].name, !user.isEmpty else {
             throw .failed(
-                "SCRAM credentials belong to one user each: name it, with --entity-name or --user")
+                "SCRAM credentials require a user name. Specify --entity-name or --user.")
         }
         let credentials = try credentials(changes) { salt(entropy) }
         try await reporting { () async throws(ClientError) in

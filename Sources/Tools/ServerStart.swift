@@ -10,11 +10,11 @@ enum ServerStart: Tool {
     static let synopsis = "server.properties"
     static let positionalsMax = 1
     static let flags = [
-        Flag("override", .values("property=value"), "Over what the file says."),
+        Flag("override", .values("property=value"), "Override a property of the file."),
         Flag(
             "daemon",
-            "Run it in the background. What it says goes to kafkaServer.out in $LOG_DIR, or in logs beside "
-                + "the program's directory."),
+            "Run in the background. Output goes to kafkaServer.out in $LOG_DIR, or in the logs "
+            + "directory next to bin."),
     ]
 
     /// Returns true if the arguments start a node in the foreground, in this process.
@@ -33,7 +33,7 @@ enum ServerStart: Tool {
         // Validate before daemonizing, so that errors appear on the terminal and not only in the log file.
         try check(file, overrides, host)
         guard host.fileSystem.isPlainFile(file) else {
-            throw .failed("\(file) can be read only once: a node in the background needs a file")
+            throw .failed("\(file) is not a regular file, which --daemon requires.")
         }
         do {
             let program = try HostProcess.executablePath()

@@ -11,7 +11,7 @@ enum ServerStop: Tool {
     static let helpCode = ExitCode.success
     static let flags = [
         Flag("process-role", .value("role"), "Only nodes with this role: broker or controller."),
-        Flag("node-id", .value("id"), "Only the node of this id."),
+        Flag("node-id", .value("id"), "Only the node with this id."),
     ]
 
     /// The maximum number of bytes to read from a process's command line.
@@ -94,7 +94,7 @@ enum ServerStop: Tool {
         let path = file.hasPrefix("/") ? file : "/proc/\(process.id)/cwd/\(file)"
         let properties: Properties
         do { properties = try host.properties(ofFile: path) } catch {
-            host.output.error("process \(process.id) is left alone: \(path) cannot be read")
+            host.output.error("process \(process.id) was not stopped: \(path) cannot be read")
             return false
         }
         if let id {

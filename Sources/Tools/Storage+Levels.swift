@@ -62,7 +62,7 @@ extension Storage {
             let flags = "--standalone, --initial-controllers or --no-initial-controllers"
             throw .failed(
                 isDynamic
-                    ? "Cannot set kraft.version to \(level) with \(flags): leave --feature kraft.version out."
+                    ? "Cannot set kraft.version to \(level) with \(flags). Remove --feature kraft.version."
                     : "Cannot set kraft.version to \(level) unless controller.quorum.voters is empty and "
                         + "one of \(flags) is given.")
         }

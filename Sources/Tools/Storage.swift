@@ -90,7 +90,7 @@ enum Storage: Tool {
         guard isClusterID(clusterID) else {
             throw .failed(
                 "Cluster ID string \(clusterID) does not appear to be a valid UUID: "
-                    + "make one with `martlet storage random-uuid`")
+                    + "generate one with `martlet storage random-uuid`")
         }
         let controllers = try initialControllers(arguments, node)
         try checkQuorumLevel(arguments, hasStaticVoters: !node.staticVoters.isEmpty)

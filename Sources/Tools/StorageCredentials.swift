@@ -17,7 +17,7 @@ struct StorageCredentials {
         let parts = text.split(separator: "=", maxSplits: 1)
         guard parts.count == 2, let mechanism = ScramMechanism(name: String(parts[0])),
             parts[1].hasPrefix("["), parts[1].hasSuffix("]")
-        else { throw .failed("--add-scram is written as \(Self.form)") }
+        else { throw .failed("--add-scram must have the form \(Self.form)") }
         let fields = try Self.fields(parts[1].dropFirst().dropLast())
         guard let name = fields["name"], !name.isEmpty else {
             throw .failed("You must supply 'name' to add-scram")
@@ -33,7 +33,7 @@ struct StorageCredentials {
             let pair = part.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             guard pair.count == 2, known.contains(String(pair[0])),
                 fields[String(pair[0])] == nil
-            else { throw .failed("--add-scram is written as \(form)") }
+            else { throw .failed("--add-scram must have the form \(form)") }
             var value = pair[1]
             if value.count >= 2, value.hasPrefix("\""), value.hasSuffix("\"") {
                 value = value.dropFirst().dropLast()
@@ -56,7 +56,7 @@ struct StorageCredentials {
         }
         guard let salt = fields["salt"].map({ SharedBytes(base64: $0) }) ?? newSalt(), !salt.isEmpty
         else {
-            throw .failed("'salt' of add-scram is no base64")
+            throw .failed("'salt' of add-scram is not valid base64")
         }
         let given = try saltedPassword(fields)
         do throws(CryptographyError) {
@@ -87,7 +87,7 @@ struct StorageCredentials {
         case (let password?, nil) where !password.isEmpty: return nil
         case (nil, let text?) where fields["salt"] != nil:
             guard let bytes = SharedBytes(base64: text), !bytes.isEmpty else {
-                throw .failed("'saltedpassword' of add-scram is no base64")
+                throw .failed("'saltedpassword' of add-scram is not valid base64")
             }
             return bytes
         default:

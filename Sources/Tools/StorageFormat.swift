@@ -216,6 +216,6 @@ struct StorageFormat: Sendable {
         options.isControl = true
         var batch = RecordBatchBuilder(options)
         for (type, value) in records { batch.append(control: type, value: value, timestamp: now) }
-        do { return try batch.finish() } catch { preconditionFailure("nothing was packed") }
+        do { return try batch.finish() } catch { preconditionFailure("an uncompressed batch cannot fail to build") }
     }
 }

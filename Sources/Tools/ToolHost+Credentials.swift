@@ -44,7 +44,7 @@ extension ToolHost {
         let mechanism = try mechanism(properties["sasl.mechanism"] ?? "GSSAPI")
         guard let text = properties["sasl.jaas.config"] else {
             throw .failed(
-                "sasl.jaas.config is missing: it says who you are to \(security.name), as in "
+                "sasl.jaas.config is missing. \(security.name) requires credentials, as in "
                     + "org.apache.kafka.common.security.scram.ScramLoginModule required "
                     + "username=\"ann\" password=\"…\";")
         }
@@ -75,7 +75,7 @@ extension ToolHost {
         let name = "sasl.oauthbearer.token.endpoint.url"
         guard let url = properties[name], !url.isEmpty else { return nil }
         guard url.hasPrefix("file:///") else {
-            throw .init("\(name) must be file:///… with a token: fetch it there")
+            throw .init("\(name) must be a file:/// URL. Save the token to a file first.")
         }
         do throws(ToolFailure) {
             let text = try text(ofFile: String(url.dropFirst("file://".count)))

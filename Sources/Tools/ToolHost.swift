@@ -66,7 +66,7 @@ public struct ToolHost: Sendable {
     /// Creates a directory and its parents if they do not exist.
     func makeDirectory(_ path: String) throws(ToolFailure) {
         do { try fileSystem.createDirectory(path, withParents: true) } catch {
-            throw .failed("\(path) cannot be made: \(error.reason)")
+            throw .failed("\(path) cannot be created: \(error.reason)")
         }
     }
 
@@ -153,7 +153,7 @@ extension Admin {
             guard case .refused(let code, _) = error else { throw ToolFailure(error) }
             throw .failed(
                 code == .unknownTopicOrPartition
-                    ? "Topic '\(topic)' does not exist: make it with martlet topics --create"
+                    ? "Topic '\(topic)' does not exist. Create it with martlet topics --create"
                     : "Topic '\(topic)': \(code.name)")
         }
     }

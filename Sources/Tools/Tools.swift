@@ -116,7 +116,7 @@ public enum Tools {
             }
             try tool.checkActions(arguments)
             for (old, new) in arguments.outdated {
-                host.output.error("Option \(old) is deprecated and may go; use \(new) instead.")
+                host.output.error("Option \(old) is deprecated. Use \(new) instead.")
             }
             return try await tool.run(arguments, on: host)
         } catch {

@@ -89,7 +89,7 @@ struct TopicDescriber {
         } catch .unsupportedVersion, .refused(.clusterAuthorizationFailed, _) {
             return [:]
         } catch {
-            output.error("WARN: what moves is not shown: \(error.description)")
+            output.error("WARN: Reassignments could not be listed: \(error.description)")
             return [:]
         }
     }

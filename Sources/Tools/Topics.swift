@@ -22,7 +22,7 @@ enum Topics: Tool {
             "replica-assignment", .value("0:1,1:2,..."),
             "The broker ids for each partition. Replaces --partitions and --replication-factor."),
         Flag("config", .values("name=value"), "With --create: a topic configuration. Repeatable."),
-        Flag("delete-config", .gone(insteadUse: "the tool configs, --delete-config"), ""),
+        Flag("delete-config", .gone(insteadUse: "martlet configs --delete-config"), ""),
         Flag("if-exists", "Do not fail if the topic does not exist."),
         Flag("if-not-exists", "Do not fail if the topic already exists."),
         Flag("exclude-internal", "Exclude internal topics."),

@@ -1,8 +1,8 @@
 internal import InternalRecords
 public import Model
 
-/// The state of a transactional ID: its producer and its current or most recent transaction. Kafka's equivalent is
-/// `TransactionMetadata`.
+/// The state of a transactional ID: its producer and its current or most recent transaction. Kafka's class
+/// has the same name.
 ///
 ///     empty ──► ongoing ──► prepareCommit ──► completeCommit ──► ongoing …
 ///                      └──► prepareAbort ───► completeAbort ───► ongoing …
@@ -89,7 +89,7 @@ public struct Transaction: Equatable, Sendable {
     /// Returns the state after a coordinator-initiated abort. The markers carry a bumped epoch, so partitions reject
     /// further writes from the producer.
     func fenced(_ time: Timestamp) -> Transaction {
-        precondition(state == .ongoing, "what has ended is not aborted")
+        precondition(state == .ongoing, "only an ongoing transaction can be aborted")
         var after = self
         after.state = .prepareAbort
         // In version 2, bump by two. After a bump by one, the fenced producer's EndTxn would look like a retry.
@@ -102,7 +102,7 @@ public struct Transaction: Equatable, Sendable {
 
     /// Returns the state after all markers have been written.
     func completed(_ time: Timestamp) -> Transaction {
-        precondition(state.isEnding, "only an end that is decided can be complete")
+        precondition(state.isEnding, "the state must be PrepareCommit or PrepareAbort")
         var after = self
         after.state = state == .prepareCommit ? .completeCommit : .completeAbort
         after.partitions = []

@@ -2,7 +2,7 @@ public import Coordination
 public import InternalRecords
 public import Model
 
-/// An action that the transaction coordinator's state machine asks its driver to perform. Effects are performed in
+/// An action that the transaction coordinator's state machine returns for its driver to perform. Effects run in
 /// order.
 public enum TransactionEffect: Equatable, Sendable {
     /// Sends a response once all earlier writes for the transactional ID are committed.

@@ -38,7 +38,7 @@ extension TransactionShard {
             return [write(request.id, aborted, ticket, .error(.concurrentTransactions))]
         case .empty, .completeCommit, .completeAbort:
             return begin(request, known, fresh: fresh, ticket, time)
-        case .dead, .prepareEpochFence: preconditionFailure("a state that nobody stores")
+        case .dead, .prepareEpochFence: preconditionFailure("this state is never stored")
         }
     }
 

@@ -55,7 +55,7 @@ extension ByteWriter {
 
     /// Writes an array's element count.
     public mutating func arrayCount(_ count: Int, flexible: Bool) {
-        precondition(count < Int32.max, "an array that a length can describe")
+        precondition(count < Int32.max, "the array count must fit an int32")
         if flexible { unsignedVarint(UInt32(count + 1)) } else { int32(Int32(count)) }
     }
 

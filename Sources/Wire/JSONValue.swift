@@ -23,7 +23,7 @@ public indirect enum JSONValue: Hashable, Sendable {
         var parser = Parser(text: Array(text.unicodeScalars))
         self = try parser.value(depth: 0)
         parser.skipBlanks()
-        guard parser.index == parser.text.count else { throw parser.error("something follows") }
+        guard parser.index == parser.text.count else { throw parser.error("unexpected trailing data") }
     }
 
     /// The object member with this name, or nil if it is missing or the value is not an object.
@@ -74,9 +74,9 @@ public indirect enum JSONValue: Hashable, Sendable {
         }
 
         mutating func value(depth: Int) throws(ParseError) -> JSONValue {
-            guard depth < depthMax else { throw error("too many levels") }
+            guard depth < depthMax else { throw error("nesting is too deep") }
             skipBlanks()
-            guard index < text.count else { throw error("it ends early") }
+            guard index < text.count else { throw error("unexpected end of input") }
             switch text[index] {
             case "{": return try object(depth)
             case "[": return try array(depth)
@@ -92,7 +92,7 @@ public indirect enum JSONValue: Hashable, Sendable {
             _ word: String, _ value: JSONValue
         ) throws(ParseError) -> JSONValue {
             let letters = Array(word.unicodeScalars)
-            guard text[index...].starts(with: letters) else { throw error("unknown word") }
+            guard text[index...].starts(with: letters) else { throw error("unknown literal") }
             index += letters.count
             return value
         }
@@ -103,7 +103,7 @@ public indirect enum JSONValue: Hashable, Sendable {
             while index < text.count, allowed.contains(text[index]) { index += 1 }
             var digits = String.UnicodeScalarView()
             digits.append(contentsOf: text[start..<index])
-            guard let number = Double(String(digits)) else { throw error("no value") }
+            guard let number = Double(String(digits)) else { throw error("expected a value") }
             return .number(number)
         }
 
@@ -145,11 +145,11 @@ public indirect enum JSONValue: Hashable, Sendable {
                 default: result.append(scalar)
                 }
             }
-            throw error("a text has no end")
+            throw error("unterminated string")
         }
 
         private mutating func escape() throws(ParseError) -> Unicode.Scalar {
-            guard index < text.count else { throw error("a text has no end") }
+            guard index < text.count else { throw error("unterminated string") }
             defer { index += 1 }
             switch text[index] {
             case "n": return "\n"
@@ -159,12 +159,12 @@ public indirect enum JSONValue: Hashable, Sendable {
             case "f": return "\u{c}"
             case "\"", "\\", "/": return text[index]
             case "u":
-                guard index + 4 < text.count else { throw error("a text has no end") }
+                guard index + 4 < text.count else { throw error("unterminated string") }
                 var digits = String.UnicodeScalarView()
                 digits.append(contentsOf: text[index + 1...index + 4])
                 guard let code = UInt32(String(digits), radix: 16),
                     let scalar = Unicode.Scalar(code)
-                else { throw error("a half of a character") }
+                else { throw error("invalid Unicode escape or surrogate") }
                 index += 4
                 return scalar
             default: throw error("unknown escape")

@@ -25,7 +25,7 @@ public struct SchemaChecker {
         var first: [String: SourceLocation] = [:]
         for (key, location) in items {
             if let earlier = first[key] {
-                report(location, "\(what) \(key) is already at \(earlier)")
+                report(location, "\(what) \(key) is already defined at \(earlier)")
             } else {
                 first[key] = location
             }
@@ -53,14 +53,14 @@ public struct SchemaChecker {
     }
 
     private mutating func check(_ api: API, _ file: SchemaFile) {
-        if api.key < 0 { report(api.location, "a negative API key") }
-        if api.listeners.isEmpty { report(api.location, "an API without listeners") }
+        if api.key < 0 { report(api.location, "the API key must not be negative") }
+        if api.listeners.isEmpty { report(api.location, "the API has no listeners") }
         checkUnique(api.listeners.map { ($0.rawValue, api.location) }, "listener")
         let requests = file.messages.filter { $0.kind == .request }
         let responses = file.messages.filter { $0.kind == .response }
         guard let request = requests.first, let response = responses.first,
             file.messages.count == 2
-        else { return report(api.location, "an API has one request and one response, and no more") }
+        else { return report(api.location, "an API must have exactly one request and one response") }
         if request.versions != response.versions {
             report(
                 response.location, "\(response.versions), but its request has \(request.versions)")
@@ -69,18 +69,18 @@ public struct SchemaChecker {
             report(response.location, "request and response become flexible at different versions")
         }
         if api.isLatestUnstable, request.versions.lower == request.versions.upper {
-            report(api.location, "an API with no stable version")
+            report(api.location, "the API has no stable version")
         }
     }
 
     private mutating func check(_ message: Message) {
         if let first = message.firstFlexible, first > message.versions.upper {
-            report(message.location, "flexible from a version that does not exist")
+            report(message.location, "the first flexible version does not exist")
         }
         let structures = message.structures
         checkUnique(structures.map { ($0.name, $0.location) }, "struct")
         for structure in structures where structure.name == message.name {
-            report(structure.location, "a struct with the name of its message")
+            report(structure.location, "a struct must not have the name of its message")
         }
         let used = Set(Self.usedNames(message))
         for common in message.commonStructs where !used.contains(common.name) {
@@ -122,7 +122,7 @@ public struct SchemaChecker {
         if case .array(let element) = field.type {
             switch element {
             case .bool, .float64, .bytes, .records, .array:
-                report(field.location, "an array of a type that arrays do not hold")
+                report(field.location, "arrays do not support this element type")
             default: break
             }
         }
@@ -133,19 +133,19 @@ public struct SchemaChecker {
 
     private mutating func checkNullability(_ field: Field) {
         if field.nullable != nil, !field.type.canBeNull {
-            report(field.location, "\(field.name) is of a type that has no null")
+            report(field.location, "\(field.name) has a type that cannot be null")
         }
     }
 
     private mutating func checkTag(_ field: Field, _ message: Message) {
         guard let tag = field.tag else { return }
         guard let flexible = message.flexibleVersions, flexible.contains(tag.versions) else {
-            return report(field.location, "a tag in a version that is not flexible")
+            return report(field.location, "tagged fields require a flexible version")
         }
         if tag.versions.upper != field.versions.upper {
-            report(field.location, "a tagged field that goes back to its place later")
+            report(field.location, "a tagged field must stay tagged in all later versions")
         }
-        if field.isInflexible { report(field.location, "a tagged field that is inflexible") }
+        if field.isInflexible { report(field.location, "a tagged field cannot be inflexible") }
     }
 
     private mutating func checkTagNumbers(_ fields: [Field]) {
@@ -153,14 +153,14 @@ public struct SchemaChecker {
             .sorted { ($0.tag?.number ?? 0) < ($1.tag?.number ?? 0) }
         for (index, field) in tagged.enumerated() where field.tag?.number != UInt32(index) {
             return report(
-                field.location, "tags count up from 0 without gaps; \(index) was expected here")
+                field.location, "tags must start at 0 and have no gaps; \(index) was expected here")
         }
     }
 
     private mutating func checkDefault(_ field: Field) {
         guard field.defaultValue == .null else { return }
         guard let nullable = field.nullable, nullable.contains(field.versions) else {
-            return report(field.location, "null is the default where it is not always allowed")
+            return report(field.location, "a null default requires a field that is nullable in all versions")
         }
     }
 

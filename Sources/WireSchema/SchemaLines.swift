@@ -18,7 +18,7 @@ struct SchemaLines {
         for raw in text.split(separator: "\n", omittingEmptySubsequences: false) {
             number += 1
             let location = SourceLocation(file: file, line: number)
-            if raw.contains("\t") { throw SchemaError(location, "a tab; indent by four spaces") }
+            if raw.contains("\t") { throw SchemaError(location, "tabs are not allowed; indent by four spaces") }
             let body = raw.drop { $0 == " " }
             if body.isEmpty {
                 about = []
@@ -30,7 +30,7 @@ struct SchemaLines {
             }
             let indent = raw.count - body.count
             guard indent % 4 == 0 else {
-                throw SchemaError(location, "indented by \(indent); steps are four spaces")
+                throw SchemaError(location, "indented by \(indent); use a multiple of four spaces")
             }
             lines.append(
                 SchemaLine(
@@ -52,7 +52,7 @@ struct SchemaLines {
                 rest = rest.dropFirst()
             } else if first == "\"" {
                 guard let close = rest.dropFirst().firstIndex(of: "\"") else {
-                    throw SchemaError(location, "a text without its closing quote")
+                    throw SchemaError(location, "unterminated string")
                 }
                 words.append(rest[...close])
                 rest = rest[rest.index(after: close)...]
@@ -71,7 +71,7 @@ struct SchemaLines {
         guard next < lines.count else { return nil }
         let line = lines[next]
         if line.depth > depth {
-            throw SchemaError(line.location, "indented deeper than anything it could belong to")
+            throw SchemaError(line.location, "unexpected indentation")
         }
         guard line.depth == depth else { return nil }
         next += 1

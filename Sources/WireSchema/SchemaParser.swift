@@ -24,9 +24,9 @@ public struct SchemaParser {
         let word = try words.next("a message")
         switch word {
         case "api":
-            guard api == nil else { throw SchemaError(line.location, "a second API in one file") }
+            guard api == nil else { throw SchemaError(line.location, "a file can define only one API") }
             guard messages.isEmpty else {
-                throw SchemaError(line.location, "an API line stands before its messages")
+                throw SchemaError(line.location, "the API line must precede its messages")
             }
             api = API(
                 key: try words.number("an API key"), name: try words.name("an API name"),
@@ -37,7 +37,7 @@ public struct SchemaParser {
         case "latest-unstable": try flag(line, \.isLatestUnstable)
         default:
             guard let kind = Message.Kind(rawValue: String(word)) else {
-                throw SchemaError(line.location, "‘\(word)’ opens nothing that is known")
+                throw SchemaError(line.location, "‘\(word)’ is not a known keyword")
             }
             messages.append(try message(kind, &words, line))
         }
@@ -83,7 +83,7 @@ public struct SchemaParser {
             name = try words.name("a message name")
         }
         guard let versions = try words.versions(within: nil) else {
-            throw SchemaError(line.location, "a message needs its versions")
+            throw SchemaError(line.location, "the message has no version range")
         }
         var firstFlexible: Int16?
         if words.take("flexible") { firstFlexible = try words.flexibleVersion() }
@@ -104,7 +104,7 @@ public struct SchemaParser {
             var words = Words(line)
             if line.words[0] == "struct" {
                 guard depth == 1 else {
-                    throw SchemaError(line.location, "a common struct inside a struct")
+                    throw SchemaError(line.location, "a common struct cannot be nested")
                 }
                 _ = words.take("struct")
                 let name = try words.name("a struct name")
@@ -117,7 +117,7 @@ public struct SchemaParser {
                         location: line.location))
             } else {
                 guard structs.isEmpty else {
-                    throw SchemaError(line.location, "a field after a common struct")
+                    throw SchemaError(line.location, "fields must precede common structs")
                 }
                 fields.append(try field(&words, line, within: versions))
             }
@@ -133,13 +133,13 @@ public struct SchemaParser {
         let isNullable = typeText.hasSuffix("?")
         if isNullable { typeText = typeText.dropLast() }
         guard let type = FieldType(typeText) else {
-            throw SchemaError(line.location, "‘\(typeText)’ is no type")
+            throw SchemaError(line.location, "‘\(typeText)’ is not a valid type")
         }
         let versions = try words.versions(within: outer) ?? outer
 
         var nullable = isNullable ? versions : nil
         if words.take("null") {
-            guard !isNullable else { throw SchemaError(line.location, "nullable twice") }
+            guard !isNullable else { throw SchemaError(line.location, "nullability is declared twice") }
             guard let range = try words.versions(within: versions) else {
                 throw SchemaError(line.location, "null needs the versions in which it is allowed")
             }
@@ -148,7 +148,7 @@ public struct SchemaParser {
         var tag: Field.Tag?
         if words.take("tag") {
             let number = try words.number("a tag")
-            guard number >= 0 else { throw SchemaError(line.location, "a negative tag") }
+            guard number >= 0 else { throw SchemaError(line.location, "a tag must not be negative") }
             let range = try words.versions(within: versions) ?? versions
             tag = Field.Tag(number: UInt32(number), versions: range)
         }
@@ -168,7 +168,7 @@ public struct SchemaParser {
     ) throws(SchemaError) -> Structure? {
         guard let following = lines.peek, following.depth == line.depth + 1 else { return nil }
         guard let name = type.structureName else {
-            throw SchemaError(following.location, "members below a field that is no struct")
+            throw SchemaError(following.location, "only a struct field can have members")
         }
         let fields = try members(within: versions, depth: line.depth + 1).0
         return Structure(

@@ -6,7 +6,7 @@ extension SwiftRenderer {
         code.line()
         code.line("public import Wire")
         code.line()
-        code.line("/// Every record and body of this room.")
+        code.line("/// Every record type of this module.")
         code.block("public enum RecordCatalogue") { code in
             code.line("public static let all: [any RecordMessage.Type] = [")
             for message in files.flatMap(\.messages) { code.line("    \(message.name).self,") }

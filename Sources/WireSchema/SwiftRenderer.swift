@@ -49,10 +49,10 @@ public enum SwiftRenderer {
             }
             code.line()
             code.line("/// Every API of this build, ascending by key.")
-            code.line("public static let all: [Facts] = [")
+            code.line("public static let all: [Descriptor] = [")
             for (api, messages) in apis {
                 guard let request = messages.first(where: { $0.kind == .request }) else { continue }
-                code.line("    Facts(")
+                code.line("    Descriptor(")
                 code.line(
                     "        key: .\(SwiftNames.lowerFirst(api.name)), name: \"\(api.name)\",")
                 code.line(

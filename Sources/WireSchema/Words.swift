@@ -31,14 +31,14 @@ struct Words {
     mutating func name(_ expected: String) throws(SchemaError) -> String {
         let word = try next(expected)
         guard let first = word.first, first.isUppercase, word.allSatisfy(isNameCharacter) else {
-            throw error("‘\(word)’ is no name; names begin with a capital")
+            throw error("‘\(word)’ is not a valid name; names start with a capital letter")
         }
         return String(word)
     }
 
     mutating func fieldName() throws(SchemaError) -> String {
         guard let word = rest.first, word.hasSuffix(":") else {
-            throw error("a field reads ‘Name: type’")
+            throw error("a field must have the form ‘Name: type’")
         }
         rest[rest.startIndex] = word.dropLast()
         return try name("a field name")
@@ -58,20 +58,20 @@ struct Words {
         let parts = body.split(separator: "-", omittingEmptySubsequences: false)
         let range: VersionRange?
         if body.hasSuffix("+"), let lower = Int16(body.dropLast()) {
-            guard let outer else { throw error("‘\(word)’ has no end") }
+            guard let outer else { throw error("‘\(word)’ needs an upper bound") }
             range = VersionRange(lower, outer.upper)
         } else if parts.count == 2, let lower = Int16(parts[0]), let upper = Int16(parts[1]) {
             range = VersionRange(lower, upper)
         } else if let only = Int16(body) {
             range = VersionRange(only, only)
         } else {
-            throw error("‘\(word)’ is no version range")
+            throw error("‘\(word)’ is not a valid version range")
         }
         guard let range, range.lower >= 0 else {
             throw error("‘\(word)’ is an empty version range")
         }
         if let outer, !outer.contains(range) {
-            throw error("\(range) is not within \(outer), where this could exist")
+            throw error("\(range) is not within \(outer), the enclosing range")
         }
         return range
     }
@@ -81,7 +81,7 @@ struct Words {
         let word = try next("the first flexible version")
         guard word.hasPrefix("v"), word.hasSuffix("+"),
             let version = Int16(word.dropFirst().dropLast()), version >= 0
-        else { throw error("flexible versions read ‘v9+’") }
+        else { throw error("flexible versions must have the form ‘v9+’") }
         return version
     }
 
@@ -103,6 +103,6 @@ struct Words {
             else { break }
             return .integer(value)
         }
-        throw error("‘\(word)’ is no default for this type")
+        throw error("‘\(word)’ is not a valid default for this type")
     }
 }

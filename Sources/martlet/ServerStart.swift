@@ -72,7 +72,7 @@ enum ServerStart {
                 guard isWhole || flag == "--override",
                     let setting = isWhole ? String(flag.dropFirst(11)) : words.popFirst()
                 else {
-                    complain("\(flag) is no flag of server-start\n\(usage)")
+                    complain("\(flag) is not a server-start option\n\(usage)")
                     return nil
                 }
                 try properties.override(setting)

@@ -41,7 +41,7 @@ func run() throws {
     case "records":
         outputs.append(("RecordCatalogue.swift", SwiftRenderer.recordCatalogue(files)))
         outputs.append(("MetadataRecord.swift", SwiftRenderer.metadataRecord(files)))
-    default: fail("‘\(kind)’ is none of messages, records, keys")
+    default: fail("‘\(kind)’ must be messages, records or keys")
     }
     for (name, text) in outputs {
         let path = output + "/" + name

@@ -61,7 +61,7 @@ struct BrokerStorageTests {
         directory.checkpointsOutlive(first)
         let round = directory.round
         directory.checkpointsWritten(in: before)
-        #expect(!directory.areRowsGone(since: round), "it was under way")
+        #expect(!directory.areRowsGone(since: round), "The write started before the removal.")
         let after = directory.checkpointsBegin()
         directory.checkpointsOutlive(next)
         directory.checkpointsWritten(in: after)

@@ -174,7 +174,7 @@ struct BusyConnectionTests {
         #expect(!second.isClosed)
     }
 
-    @Test func `bypasses the budget with a node's software name only for small frames`() {
+    @Test func `a node's software name exempts only small frames from the memory budget`() {
         let (line, connection) = connect()
         connection.identity.software = ClientSoftware(name: PeerVersions.softwareName, version: "1")
         connection.began(frameOf: Arrival.unprovenMax, on: line)
@@ -184,7 +184,7 @@ struct BusyConnectionTests {
         #expect(node.arrivalBudget.used == Arrival.unprovenMax + 1)
     }
 
-    @Test func `charges only large frames to the budget of a controller listener`() {
+    @Test func `a controller listener charges only large frames to its memory budget`() {
         let controller = RequestServer(
             listener: ListenerContext(name: "CONTROLLER", kind: .controller), shard: server.shard,
             table: .served)

@@ -5,9 +5,9 @@ import Testing
 
 @testable import Broker
 
-@Suite("CommitQueue")
+@Suite("Coordinator commit waits")
 struct CommitQueueTests {
-    @Test func `extends the write timeout after a late commit and restores it after fast ones`()
+    @Test func `the write timeout grows after a late commit and resets after fast commits`()
         throws
     {
         let replica = try VirtualReplica(1)

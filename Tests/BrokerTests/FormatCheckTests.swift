@@ -21,7 +21,7 @@ struct FormatCheckTests {
         #expect(FormatCheck.newness(of: [level(name, newest)]) == nil)
         #expect(
             FormatCheck.newness(of: [level("x", 1), level(name, newest + 1)])
-                == "metadata.version is \(newest + 1), and this version of martlet knows up to "
+                == "metadata.version is \(newest + 1), but this version of Martlet supports up to "
                 + "\(newest)")
         #expect(FormatCheck.newness(of: FeatureName.kraftVersion, at: 1) == nil)
         #expect(FormatCheck.newness(of: FeatureName.kraftVersion, at: 2) != nil)

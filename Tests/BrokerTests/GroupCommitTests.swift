@@ -27,7 +27,7 @@ struct GroupCommitTests {
             requests.withLock { $0.append((names, completion)) }
         }
 
-        func perform(_ work: @escaping @Sendable () -> Void) { Issue.record("only syncs") }
+        func perform(_ work: @escaping @Sendable () -> Void) { Issue.record("Expected a sync.") }
     }
 
     private let replica: VirtualReplica

@@ -180,7 +180,7 @@ struct LogLoadingTests {
             Array("version: 0\ntopic_id: \(key.topicID)".utf8),
             to: "/other/events-0/partition.metadata")
         #expect(try start().fault == nil)
-        #expect(shard.offsets(.logStart).count == 2, "both keep their rows meanwhile")
+        #expect(shard.offsets(.logStart).count == 2, "Both logs keep their checkpoint entries.")
         try shard.hear(of: "events", key.topicID, isr: isr, in: directory)
         return shard.partitions[key]
     }

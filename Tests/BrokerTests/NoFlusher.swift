@@ -8,9 +8,9 @@ final class NoFlusher: Flusher {
     func sync(
         _ files: [any File], paths: [SyncPath], on loop: any Loop,
         completion: @escaping @Sendable (FileError?) -> Void
-    ) { preconditionFailure("nothing is synced here") }
+    ) { preconditionFailure("This test must not sync files.") }
 
     func perform(_ work: @escaping @Sendable () -> Void) {
-        preconditionFailure("nothing is left for later here")
+        preconditionFailure("This test must not start background work.")
     }
 }

@@ -138,7 +138,7 @@ struct PeerConnectionTests {
         }
     }
 
-    @Test func `reaches a peer whose handshake and responses exceed the request timeout`() {
+    @Test func `retries reach a peer whose handshake and responses exceed the request timeout`() {
         delayResponses(by: .seconds(3))
         var outcomes: [Bool] = []
         while outcomes.count < 10, outcomes.last != true {
@@ -152,7 +152,7 @@ struct PeerConnectionTests {
         #expect(outcomes.last == true)
     }
 
-    @Test func `replaces a connection attempt whose handshake was lost`() {
+    @Test func `a connection attempt is replaced if its handshake is lost`() {
         network.servers[9092] = { _, _ in }
         #expect(ask(AllocateProducerIdsRequest(), 0...0) == .timedOut)
         delayResponses(by: .zero)
@@ -171,7 +171,7 @@ struct PeerConnectionTests {
             reply(writer.finish())
         }
         guard case .undecodable? = ask(AllocateProducerIdsRequest(), 0...0) else {
-            Issue.record("an answer of two bytes must not do")
+            Issue.record("A two-byte response must fail to decode.")
             return
         }
         #expect(!connection.isOpen)

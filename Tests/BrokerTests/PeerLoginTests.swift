@@ -73,7 +73,7 @@ struct PeerLoginTests {
 
         private func answer(to token: SharedBytes) -> SaslAuthenticateResponse {
             let knowledge = LoginKnowledge(
-                credential: { _ in preconditionFailure("nobody comes by SCRAM") },
+                credential: { _ in preconditionFailure("This test does not use SCRAM.") },
                 tokenKeys: WebKeySet(), now: loop.wallTime)
             var response = SaslAuthenticateResponse()
             switch login.received(token, knowledge, at: loop.now) {
@@ -103,7 +103,7 @@ struct PeerLoginTests {
     @Test func `a wrong password fails with SASL_AUTHENTICATION_FAILED and disconnects`() throws {
         let play = try Meeting(password: "other")
         guard case .notLoggedIn(let failure)? = play.ask() else {
-            Issue.record("a wrong password is refused")
+            Issue.record("A wrong password must fail authentication.")
             return
         }
         #expect(failure.code == .saslAuthenticationFailed)

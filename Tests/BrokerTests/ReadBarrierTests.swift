@@ -43,7 +43,7 @@ struct ReadBarrierTests {
         return result
     }
 
-    @Test func `the read waits for the sync and the producer does not`() throws {
+    @Test func `a read waits for an acknowledged write's sync but the producer does not`() throws {
         try shard.hear(of: "t", key.topicID, isr: [1])
         #expect(try produce().isAcknowledged)
         let result = read()

@@ -33,7 +33,7 @@ struct ShareQueueTests {
         #expect(queue.next(after: 1) == nil)
         #expect(queue.next(after: 2) === first)
         second.cancel()
-        #expect(queue.next(after: 2) == nil, "the third has seen that")
+        #expect(queue.next(after: 2) == nil, "The third fetch has already seen change 2.")
         #expect(queue.next(after: 3) === third)
         #expect(queue.isEmpty)
     }

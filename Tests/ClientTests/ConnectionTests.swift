@@ -57,10 +57,10 @@ struct ConnectionTests {
             play.answers[id]
                 == .unreachable(servers: ["h:9001"], limit: .seconds(5), cause: "refused"))
         #expect(play.connectCount > 3)
-        #expect(play.connectCount < 40, "attempts keep apart")
+        #expect(play.connectCount < 40, "connection attempts must back off")
     }
 
-    @Test func `a call fails as unanswered when the server accepts connections but hangs`() throws {
+    @Test func `a call fails as unresponsive when the server accepts connections but hangs`() throws {
         var cluster = Play.Cluster()
         cluster.hanging = [1]
         var play = Play(cluster)
@@ -113,7 +113,7 @@ struct ConnectionTests {
             Issue.record("the call must have timed out")
             return
         }
-        #expect(cause?.contains("no answer to DescribeCluster") == true)
+        #expect(cause?.contains("DescribeCluster request timed out") == true)
     }
 
     @Test func `a response with an unexpected correlation ID closes the connection`() throws {
@@ -141,7 +141,7 @@ struct ConnectionTests {
         play.core.connected(id, now: play.now)
         play.core.advance(to: play.now)
         guard case .send(_, let frame)? = play.core.takeEffects().first else {
-            Issue.record("the versions must be asked for")
+            Issue.record("the client must send ApiVersions")
             return
         }
         var reader = ByteReader(frame.suffix(from: 4))
@@ -158,7 +158,7 @@ struct ConnectionTests {
         play.core.received([answer.suffix(from: 4)], on: id, now: play.now)
         play.core.advance(to: play.now)
         guard case .send(_, let second)? = play.core.takeEffects().first else {
-            Issue.record("the versions must be asked for again")
+            Issue.record("the client must resend ApiVersions")
             return
         }
         var again = ByteReader(second.suffix(from: 4))
@@ -187,7 +187,7 @@ struct ConnectionTests {
             Issue.record("\(String(describing: play.answers[id]))")
             return
         }
-        #expect(message?.hasPrefix("h:9001 is a controller's listener") == true)
+        #expect(message?.hasPrefix("h:9001 is a controller listener") == true)
     }
 
     @Test func `a call goes to another bootstrap server when one hangs`() throws {

@@ -189,7 +189,7 @@ struct ConsumerGroupTests {
         #expect(play.core.assignment == [])
         let before = play.metadataCount
         try play.pass(.milliseconds(4_500))
-        #expect(play.metadataCount - before <= 6, "asked again and again")
+        #expect(play.metadataCount - before <= 6, "metadata refreshes must be rate-limited")
         // The assignment changes before the topic ID is resolved.
         try play.pass(.milliseconds(600))
         try play.answerMember(epoch: 2, assigned: [1])

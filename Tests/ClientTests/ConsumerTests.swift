@@ -51,7 +51,7 @@ struct ConsumerTests {
         #expect(next.topics[0].partitions[0].lastFetchedEpoch == 4)
     }
 
-    @Test func `a followed topic's new partitions are picked up at the next metadata refresh`()
+    @Test func `a consumer without a group finds new partitions at the next metadata refresh`()
         throws
     {
         var play = play { $0.offsetReset = .earliest }
@@ -175,7 +175,7 @@ struct ConsumerTests {
         #expect(try values(play.core.take()) == ["0=a"])
         for _ in 0..<3 {
             let error = #expect(throws: ClientError.self) { try play.core.take() }
-            #expect(error?.description.contains("offset 1 of t-0 is damaged") == true)
+            #expect(error?.description.contains("offset 1 of t-0 is corrupt") == true)
             try play.pass(.seconds(2))
             try play.answerFetch([bytes])
         }
@@ -224,7 +224,7 @@ struct ConsumerTests {
         #expect(try values(play.core.take()) == ["0=a"])
     }
 
-    @Test func `records that the application gives back are returned again`() throws {
+    @Test func `the consumer returns records again after a rewind`() throws {
         var play = play()
         play.core.assign([(Self.t0, .offset(0))])
         try play.run()
@@ -434,7 +434,7 @@ extension Play {
         for value in values {
             builder.append(timestamp: 5, key: nil, value: SharedBytes(utf8: value))
         }
-        do { return try builder.finish() } catch { preconditionFailure("not packed") }
+        do { return try builder.finish() } catch { preconditionFailure("cannot encode the batch") }
     }
 
     mutating func answerOffsets(_ offset: Int64) throws {

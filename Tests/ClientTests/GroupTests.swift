@@ -223,7 +223,7 @@ struct GroupTests {
         try play.pass(.seconds(20))
         #expect(!play.isAsking(.joinGroup) && !play.isAsking(.heartbeat))
         _ = try play.poll()
-        try play.answerJoin(memberID: "anew", leader: "anew")
+        try play.answerJoin(memberID: "new", leader: "new")
     }
 
     @Test func `time spent inside a poll does not count toward max.poll.interval.ms`() throws {

@@ -32,7 +32,7 @@ extension Play {
         _ type: M.Type = M.self, sourceLocation: SourceLocation = #_sourceLocation
     ) throws -> (item: Asked, request: M) {
         let index = try #require(
-            asked.firstIndex { $0.header.apiKey == M.apiKey }, "no \(M.apiKey) was asked",
+            asked.firstIndex { $0.header.apiKey == M.apiKey }, "no \(M.apiKey) request is pending",
             sourceLocation: sourceLocation)
         let item = asked.remove(at: index)
         return (item, try item.request())

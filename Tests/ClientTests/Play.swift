@@ -107,7 +107,7 @@ struct Play {
         try run()
         while true {
             let next = core.nextDeadline(now: now)
-            #expect(next > now, "a deadline in the past would spin")
+            #expect(next > now, "a deadline in the past would cause a busy loop")
             guard next <= end, next > now else { break }
             now = next
             try run()
@@ -132,7 +132,7 @@ struct Play {
         case .answered(let id, _): answers[id] = .some(nil)
         case .failed(let id, let error): answers[id] = error
         case .delivered(let delivery): deliveries.append(delivery)
-        case .bufferHasRoom: notes.append("room")
+        case .bufferHasRoom: notes.append("bufferAvailable")
         case .flushed: notes.append("flushed")
         case .recordsReady: notes.append("records")
         case .rebalanced(let event): rebalances.append(event)

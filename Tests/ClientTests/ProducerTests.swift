@@ -148,7 +148,7 @@ struct ProducerTests {
                 .failed(
                     .refused(
                         .outOfOrderSequenceNumber,
-                        message: "An earlier attempt may have written it."))
+                        message: "An earlier attempt may have written the batch."))
             ])
         // Later records are still written.
         _ = try play.send("t", 0, token: 10)
@@ -250,7 +250,7 @@ struct ProducerTests {
         #expect(try play.send("t", 0, value: value) == .bufferFull)
         try play.pass(.milliseconds(5))
         try play.answerProduce()
-        #expect(play.notes == ["room"])
+        #expect(play.notes == ["bufferAvailable"])
         #expect(try play.send("t", 0, value: value) == .taken)
     }
 
@@ -284,7 +284,7 @@ struct ProducerTests {
             play.deliveries.map(\.outcome) == [
                 .failed(
                     .timedOut(
-                        operation: "finding topic nowhere", limit: .seconds(3),
+                        operation: "fetching metadata for topic nowhere", limit: .seconds(3),
                         cause: "UNKNOWN_TOPIC_OR_PARTITION"))
             ])
     }
@@ -314,7 +314,7 @@ struct ProducerTests {
         #expect(play.deliveries.map(\.tokens) == [[3]])
         #expect(try play.batches(play.asked[0])[0].batch.hasProducerID == false)
         try play.pass(.seconds(100))
-        #expect(play.open.count > 0, "no answer is missed")
+        #expect(play.open.count > 0, "the connection must not time out")
     }
 
     @Test func `the producer falls back to topic names for brokers without topic IDs`() throws {
@@ -370,7 +370,7 @@ struct ProducerTests {
         play.cluster.topics["t"] = [1, 1]
         try play.answerProduce(.unknownTopicOrPartition)
         try play.pass(.milliseconds(500))
-        #expect(play.deliveries.isEmpty, "a server that is behind may have said so")
+        #expect(play.deliveries.isEmpty, "the metadata may come from a lagging broker")
         #expect(play.metadataCount < 10)
         try play.pass(.seconds(1))
         let gone = ClientError.unknownPartition(TopicPartition("t", 3), partitionCount: 2)
@@ -404,7 +404,7 @@ struct ProducerTests {
         try play.pass(.milliseconds(5))
         let refused = ClientError.refused(
             .clusterAuthorizationFailed,
-            message: "no producer id is given: CLUSTER_AUTHORIZATION_FAILED")
+            message: "InitProducerId failed: CLUSTER_AUTHORIZATION_FAILED")
         #expect(play.deliveries.map(\.outcome) == [.failed(refused)])
         play.cluster.producerRefusal = .none
         _ = try play.send("t", 0)
@@ -424,7 +424,7 @@ struct ProducerTests {
                 .failed(
                     .timedOut(
                         operation: "delivery to t-0", limit: .seconds(3),
-                        cause: "no answer came, so it may have been written"))
+                        cause: "no response arrived, so the batch may have been written"))
             ])
         try play.answerProduce()
         #expect(play.deliveries.count == 1)

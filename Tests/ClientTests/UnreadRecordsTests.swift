@@ -34,7 +34,7 @@ struct UnreadRecordsTests {
         #expect(unread.places.isEmpty)
     }
 
-    @Test func `forgetting a partition discards only that partition's unread records`() {
+    @Test func `discarding one partition's unread records keeps those of other partitions`() {
         let unread = UnreadRecords()
         unread.fill(with: [run(Self.t0, 5...6), run(Self.t1, 0...1), run(Self.t0, 7...7)])
         _ = unread.next()

@@ -43,7 +43,7 @@ struct BadInputTests {
                 }
             }
         }
-        #expect(accepted > 100, "most values are fine somewhere")
+        #expect(accepted > 100, "many of the values are valid for some setting")
     }
 
     /// Calls accessors that must not trap for any accepted configuration.

@@ -42,7 +42,7 @@ struct GroupOverridesTests {
     }
 
     @Test func `dead-letter queue settings for a group are rejected as unsupported`() {
-        let allowed = "must be left out: dead letters are not served yet"
+        let allowed = "must be unset, because dead-letter queues are not supported yet"
         #expect(
             problems([
                 "errors.deadletterqueue.copy.record.enable": "true",

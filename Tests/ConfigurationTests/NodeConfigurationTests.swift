@@ -290,7 +290,7 @@ struct NodeConfigurationTests {
         #expect(try refusals("broker.session.timeout.ms=500") == ["broker.session.timeout.ms"])
         #expect(
             try parse("broker.heartbeat.interval.ms=1000").brokerSession == .seconds(3),
-            "a session that nobody set follows the heartbeat")
+            "the default session timeout scales with the heartbeat interval")
     }
 
     @Test func `all configuration errors are reported together`() throws {
@@ -303,7 +303,7 @@ struct NodeConfigurationTests {
         #expect(
             node.warnings.map(\.description) == [
                 "num.partition: unknown configuration, did you mean num.partitions?",
-                "zookeeper.connect: unknown configuration, there is no ZooKeeper any more",
+                "zookeeper.connect: unknown configuration, ZooKeeper is no longer used",
             ])
     }
 

@@ -43,7 +43,7 @@ struct Cluster {
         do {
             controller.accept(try controller.check(records), endingAt: position, now: now)
         } catch {
-            preconditionFailure("what was decided can be written: \(error)")
+            preconditionFailure("generated records must pass validation: \(error)")
         }
         uncommitted.append((records, position))
         if commitsAtOnce { commit() }
@@ -56,7 +56,7 @@ struct Cluster {
             do {
                 try controller.committed(records, endingAt: position)
             } catch {
-                preconditionFailure("what was accepted can be replayed: \(error)")
+                preconditionFailure("accepted records must be replayable: \(error)")
             }
         }
     }

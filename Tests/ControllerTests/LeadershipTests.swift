@@ -67,7 +67,7 @@ struct LeadershipTests {
             endingAt: position)
         let first = controller.becomeActive(term: 2, now: .zero, bootstrap: [])
         guard first.count == 1, case .abortTransaction = first[0] else {
-            Issue.record("no abort: \(first)")
+            Issue.record("expected an abort record, got \(first)")
             return
         }
         #expect(controller.image.topicCount == 0)
@@ -103,7 +103,7 @@ struct LeadershipTests {
         #expect(refusal { $0.isr = [1] } == nil)
         #expect(refusal { $0.isr = [2] }?.hasSuffix("leaderOutsideISR") == true)
         #expect(refusal { $0.isr = [1, 4] }?.hasSuffix("isrOutsideReplicas") == true)
-        #expect(refusal { $0.isr = [1, 3] }?.hasSuffix("count on a fenced broker") == true)
+        #expect(refusal { $0.isr = [1, 3] }?.hasSuffix("with a fenced broker") == true)
         #expect(refusal { $0.partitionID = 7 }?.contains("cannot be replayed") == true)
         #expect(cluster.partition("t")?.line == "leader 1 isr 1,2")
     }

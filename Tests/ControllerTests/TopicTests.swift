@@ -127,7 +127,7 @@ struct TopicTests {
         let result = cluster.controller.createTopics(
             [NewTopic(name: "v", partitions: 1, replicationFactor: 1)], validateOnly: false)
         guard case .failure(let error) = result.response[0].outcome else {
-            Issue.record("made on fenced brokers")
+            Issue.record("the topic was created on fenced brokers")
             return
         }
         #expect(error.code == .invalidReplicationFactor)
@@ -213,7 +213,7 @@ struct TopicTests {
         guard case .beginTransaction(_) = cluster.log[before],
             case .endTransaction(_)? = cluster.log.last
         else {
-            Issue.record("the records are no transaction")
+            Issue.record("the records are not wrapped in a transaction")
             return
         }
         let settings = ControllerSettings(nodeID: 101, clusterID: "cluster", broker: .init())

@@ -3,7 +3,7 @@ import Cryptography
 import Model
 import Testing
 
-@Suite("TokenSecret")
+@Suite("Delegation token secret")
 struct TokenSecretTests {
     private let secret = TokenSecret("secret")
     private let token = "AAAAAAAAAAAAAAAAAAAAZA"

@@ -19,7 +19,7 @@ HANG_SECONDS = 60
 CRASH = re.compile(r"Fatal error|Program crashed|\*\*\* Signal")
 # The server logs these events only if it has a bug or has stored something that it cannot read.
 FAULT_EVENTS = re.compile(
-    r"\b(responseNotEncoded|decisionRefused|(?:groups|transactions|shareState)NotLoaded|logNotCompacted)\b.*"
+    r"\b(responseEncodingFailed|recordValidationFailed|(?:group|transaction|shareState)LoadFailed|logCompactionFailed)\b.*"
 )
 # Short intervals let timers, retention, compaction and snapshots act on fuzzed state within a round.
 SETTINGS = {

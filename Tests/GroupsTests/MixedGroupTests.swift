@@ -27,7 +27,7 @@ extension Play {
             ticket = join("g", one.id, instance: instance)
         }
         guard let reply = joined(ticket) else {
-            Issue.record("a consumer group does not let a member wait")
+            Issue.record("a consumer group must respond immediately")
             return
         }
         one.error = reply.error

@@ -195,7 +195,7 @@ struct OffloadTests {
         #expect(play.shard.describeConsumer("g")?.members.map(\.target.count) == [6])
     }
 
-    @Test func `an offloaded assignment is retried after it is refused or its write fails`() throws
+    @Test func `an offloaded assignment is retried after it is rejected or its write fails`() throws
     {
         let play = try play()
         var one = Consumer(id: "1")

@@ -114,7 +114,7 @@ final class Play {
         for effect in effects {
             switch effect {
             case .reply(let ticket, let reply):
-                precondition(replies[ticket] == nil, "a request is answered once")
+                precondition(replies[ticket] == nil, "a request must get only one response")
                 replies[ticket] = reply
             case .write(let records, let producer, let then):
                 if let failure {

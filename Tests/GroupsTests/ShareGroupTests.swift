@@ -179,7 +179,7 @@ struct ShareGroupTests {
         #expect(one.owned.count == 6)
         let states = try #require(play.keeper.states["s"])
         let starts = states.sorted { PartitionKey.isOrdered($0.key, before: $1.key) }
-        #expect(starts.map(\.value.start) == [-1, -1, -1, 0, 0, -1], "what is new is read whole")
+        #expect(starts.map(\.value.start) == [-1, -1, -1, 0, 0, -1], "added partitions start at 0")
         let fewer = try Play.image([("t", 5)])
         let gone = try #require(more.topicID(named: "new"))
         play.perform(play.shard.topicsDeleted([gone: "new"], now: play.now, time: play.time))

@@ -77,9 +77,9 @@ struct SimpleAssignmentTests {
             let shares = SimpleAssignment(members, all).result
             let holders = Dictionary(grouping: shares.flatMap(\.keys)) { $0 }.mapValues(\.count)
             let sharing = (members.count + Int(count) - 1) / Int(count)
-            #expect(holders.count == Int(count), "each partition is read")
+            #expect(holders.count == Int(count), "each partition is assigned")
             #expect(holders.values.allSatisfy { $0 <= sharing })
-            #expect(shares.allSatisfy { !$0.isEmpty }, "everybody has something to do")
+            #expect(shares.allSatisfy { !$0.isEmpty }, "every member has a partition")
             let most = sharing * Int(count) / members.count + 1
             #expect(shares.allSatisfy { $0.count <= most })
             members = zip(members, shares).map { member($0.id, 0, has: $1) }

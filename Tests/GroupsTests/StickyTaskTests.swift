@@ -50,7 +50,7 @@ struct StickyTaskTests {
         let stateful = world.threads.map {
             shares[$0.id]?.active.intersection(world.stateful).count ?? 0
         }
-        #expect((stateful.max() ?? 0) - (stateful.min() ?? 0) <= 1, "so are those with state")
+        #expect((stateful.max() ?? 0) - (stateful.min() ?? 0) <= 1, "stateful tasks are balanced")
         var places: [TaskID: [Identifier]] = [:]
         for thread in world.threads {
             for task in shares[thread.id]?.all ?? [] {
@@ -59,7 +59,7 @@ struct StickyTaskTests {
         }
         let processes = Set(world.threads.map(\.processID)).count
         for (task, found) in places {
-            #expect(Set(found).count == found.count, "a process has a task once")
+            #expect(Set(found).count == found.count, "no process has the same task twice")
             let copies = world.stateful.contains(task) ? min(world.standbys, processes - 1) : 0
             #expect(found.count == 1 + copies)
         }
@@ -98,7 +98,7 @@ struct StickyTaskTests {
         }
         let before = world.threads
         _ = world.share()
-        #expect(world.threads == before, "nothing moves where nothing has changed")
+        #expect(world.threads == before, "no task moves if the input is unchanged")
     }
 
     @Test func `the sticky assignor moves only as many tasks as a new member needs`() {

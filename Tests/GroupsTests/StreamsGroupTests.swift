@@ -42,7 +42,7 @@ struct StreamsGroupTests {
         #expect(two.owned.isEmpty)
         #expect(two.reply.interval == .milliseconds(250))
         #expect(state(play) == "Reconciling")
-        // The first member is asked to revoke two tasks but has not confirmed that yet.
+        // The first member must revoke two tasks but has not confirmed that yet.
         play.beat(&one)
         #expect(one.owned.active.count == 2)
         play.beat(&two)

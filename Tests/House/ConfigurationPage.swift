@@ -8,18 +8,18 @@ enum ConfigurationPage {
         var page = """
             # Configuration
 
-            Generated from the table in `Sources/Configuration/Table`; a test compares. Values come from, in this
-            order: what is set at run time for one broker, what is set at run time for all, `server.properties` (with
-            `--override key=value` on the command line), the default. A topic's setting comes before the broker's.
+            This page is generated from `Sources/Configuration/Table`. Values take precedence in this
+            order: dynamic per-broker value, dynamic cluster-wide default, `server.properties` (including
+            `--override key=value` on the command line), built-in default. Topic settings override broker settings.
 
-            *update*: `read-only` changes with a restart; `cluster-wide` at run time, for all brokers or for one;
-            `per-broker` at run time, for one broker. A setting of Kafka's that Martlet does not serve yet is
-            accepted and checked, and has no effect; where that would be dangerous (Kerberos, authorizers, tiering)
-            the start is refused instead. What differs from Kafka: [differences](differences-from-kafka.md).
+            The *update* column shows how to change a setting. `read-only` requires a restart. `cluster-wide` can be
+            updated dynamically for all brokers or for one, and `per-broker` only for one. Unsupported settings are
+            validated but have no effect. If ignoring one is unsafe (Kerberos, custom authorizers, tiered storage),
+            startup fails instead. See the [differences from Kafka](differences-from-kafka.md).
 
             ## Brokers and controllers
 
-            | name | type | default | allowed | update | meaning |
+            | name | type | default | allowed | update | description |
             |---|---|---|---|---|---|
 
             """
@@ -30,7 +30,7 @@ enum ConfigurationPage {
 
             ## Topics
 
-            | name | type | default | allowed | broker's setting | meaning |
+            | name | type | default | allowed | broker setting | description |
             |---|---|---|---|---|---|
 
             """
@@ -38,10 +38,10 @@ enum ConfigurationPage {
             page += row(setting, [setting.brokerName.map { "`\($0)`" } ?? ""])
         }
         page +=
-            "\n## Groups\n\n| name | type | default | allowed | meaning |\n|---|---|---|---|---|\n"
+            "\n## Groups\n\n| name | type | default | allowed | description |\n|---|---|---|---|---|\n"
         for setting in Settings.group where !setting.isInternal { page += row(setting, []) }
-        page += "\n## Subscriptions to client metrics\n\n"
-        page += "| name | type | default | allowed | meaning |\n|---|---|---|---|---|\n"
+        page += "\n## Client metrics subscriptions\n\n"
+        page += "| name | type | default | allowed | description |\n|---|---|---|---|---|\n"
         for setting in Settings.clientMetrics { page += row(setting, []) }
         return page
     }

@@ -7,25 +7,25 @@ struct FloorPlanTests {
     @Test func `every import is allowed by the module layering`() {
         for file in tree.sources {
             guard let allowed = FloorPlan.uses[file.room] else {
-                Issue.record("\(file.path): \(file.room) is not in the floor plan")
+                Issue.record("\(file.path): \(file.room) is not listed in ModuleLayers")
                 continue
             }
-            for module in imports(of: file) {
+            for imported in imports(of: file) {
                 let isAllowed =
-                    allowed.contains(module)
-                    || FloorPlan.system[module]?.contains(file.room) ?? false
-                #expect(isAllowed, "\(file.path): \(file.room) must not import \(module)")
+                    allowed.contains(imported)
+                    || FloorPlan.system[imported]?.contains(file.room) ?? false
+                #expect(isAllowed, "\(file.path): \(file.room) must not import \(imported)")
             }
         }
     }
 
     @Test func `tests do not import Foundation, Dispatch or XCTest unless allowlisted`() {
         for file in tree.tests {
-            for module in imports(of: file) {
+            for imported in imports(of: file) {
                 let isBanned = ["Foundation", "FoundationEssentials", "Dispatch", "XCTest"]
-                    .contains(module)
-                let isAllowed = FloorPlan.testSystem[module]?.contains(file.room) ?? false
-                #expect(!isBanned || isAllowed, "\(file.path) imports \(module)")
+                    .contains(imported)
+                let isAllowed = FloorPlan.testSystem[imported]?.contains(file.room) ?? false
+                #expect(!isBanned || isAllowed, "\(file.path) imports \(imported)")
             }
         }
     }
@@ -57,10 +57,10 @@ struct FloorPlanTests {
     @Test func `dependencies in Package.swift follow the module layering`() throws {
         let manifest = try #require(tree.files.first { $0.path == "Package.swift" })
         let rooms = rooms(in: manifest)
-        #expect(rooms.count > 15, "the manifest has a line for each room")
+        #expect(rooms.count > 15, "the manifest must declare every module")
         for (room, used) in rooms {
             guard let allowed = FloorPlan.uses[room] else {
-                Issue.record("\(room) is not in the floor plan")
+                Issue.record("\(room) is not listed in ModuleLayers")
                 continue
             }
             let extra = used.subtracting(allowed)

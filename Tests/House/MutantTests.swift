@@ -15,8 +15,8 @@ struct MutantTests {
                 #expect(
                     isThere,
                     """
-                    \(patch.path) changes lines that \(hunk.path) no longer has. Break the same rule in the \
-                    new code: Tests/Mutants holds the simulator to finding it.
+                    \(patch.path) changes lines that \(hunk.path) no longer has. Update the patch to break \
+                    the same rule in the new code. Tests/Mutants checks that the simulator detects it.
                     """)
             }
         }

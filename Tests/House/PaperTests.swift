@@ -14,7 +14,7 @@ struct PaperTests {
                     let path = resolved(target, from: file)
                     let leadsSomewhere = tree.contains(path)
                     #expect(
-                        leadsSomewhere, "\(file.path):\(index + 1): \(target) leads nowhere")
+                        leadsSomewhere, "\(file.path):\(index + 1): \(target) does not exist")
                 }
             }
         }
@@ -46,16 +46,16 @@ struct PaperTests {
                 Issue.record("\(place): \(cells.count) cells, not 5")
                 continue
             }
-            #expect(ids.insert(id).inserted, "\(place): \(id) again")
+            #expect(ids.insert(id).inserted, "\(place): \(id) is a duplicate")
             #expect(
-                ["yes", "part", "no"].contains(cells[2]), "\(place): served is yes, part or no")
+                ["yes", "part", "no"].contains(cells[2]), "\(place): the status must be yes, part or no")
             if cells[2] == "no" {
                 #expect(
-                    cells[3] == "" && cells[4] == "", "\(place): nothing shows what is not served")
+                    cells[3] == "" && cells[4] == "", "\(place): an unsupported feature must list no version or test")
             } else {
                 #expect(
                     !cells[3].isEmpty && !cells[4].isEmpty,
-                    "\(place): since when, and shown by what")
+                    "\(place): a supported feature must list its version and tests")
                 for name in cells[4].split(separator: ",") {
                     let path = String(name.filter { $0 != "`" && $0 != " " })
                     #expect(

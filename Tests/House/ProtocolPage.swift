@@ -11,20 +11,20 @@ enum ProtocolPage {
     static var text: String {
         var lines = [
             "# Protocol", "",
-            "Generated from `Sources/Broker/Handlers/APITable+Served.swift` and `Sources/Model/ErrorCode.swift`; a",
-            "test compares. Messages are defined in `Sources/WireMessages/Definitions`, in the",
-            "[grammar](../Sources/WireSchema/Grammar.md) of this project.", "", "## APIs", "",
-            "ApiVersions shows these versions. Where lower ones are served as well, for clients that ask unseen, that "
-                + "is said.", "",
-            "| key | API | versions | served to |", "|---|---|---|---|",
+            "Generated from `Sources/Broker/Handlers/APITable+Served.swift` and `Sources/Model/ErrorCode.swift`.",
+            "Messages are defined in `Sources/WireMessages/Definitions`, using Martlet's",
+            "[schema grammar](../Sources/WireSchema/Grammar.md).", "", "## APIs", "",
+            "ApiVersions advertises these versions. Some APIs also accept lower versions, for clients that do not "
+                + "negotiate.", "",
+            "| key | API | versions | available to |", "|---|---|---|---|",
         ]
         for entry in APITable.served.entries {
             let shown = "\(entry.shownFrom) to \(entry.versions.upperBound)"
             let lower =
                 entry.shownFrom == entry.versions.lowerBound
-                ? "" : ", served from \(entry.versions.lowerBound)"
+                ? "" : ", accepted from \(entry.versions.lowerBound)"
             let listeners = entry.listeners.map {
-                $0 == .broker ? "clients and brokers" : "the quorum"
+                $0 == .broker ? "clients and brokers" : "controller listeners"
             }
             lines.append(
                 "| \(entry.key.rawValue) | \(entry.key) | \(shown)\(lower) | "
@@ -34,9 +34,9 @@ enum ProtocolPage {
         let others = ApiKey.all.map(\.key).filter { !served.contains($0) }.sorted()
         lines += [
             "",
-            "Known and not served yet: "
+            "Not supported yet: "
                 + others.map { "\($0) (\($0.rawValue))" }.joined(separator: ", ") + ".",
-            "", "## Errors", "", "| code | name | what a client does |", "|---|---|---|",
+            "", "## Errors", "", "| code | name | client action |", "|---|---|---|",
         ]
         for (code, entry) in ErrorCode.table.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
             lines.append("| \(code.rawValue) | `\(entry.name)` | \(advice(code, entry.advice)) |")
@@ -47,9 +47,9 @@ enum ProtocolPage {
     private static func advice(_ code: ErrorCode, _ advice: ErrorCode.Advice) -> String {
         guard code != .none else { return "" }
         switch advice {
-        case .fail: return "tells the application"
-        case .retry: return "sends it again"
-        case .refreshAndRetry: return "looks for the leader or coordinator, and sends it again"
+        case .fail: return "reports the error to the application"
+        case .retry: return "retries the request"
+        case .refreshAndRetry: return "rediscovers the leader or coordinator, then retries"
         }
     }
 }

@@ -7,11 +7,11 @@ enum ToolsPage {
     static var text: String {
         var lines = [
             "# Tools", "",
-            "Generated from the tables in `Sources/Tools`; a test compares. `martlet TOOL --help` says the same.",
-            "Installed under Kafka's script names (`make install`), a tool is what it is called as: "
-                + "`kafka-topics.sh` is `martlet topics`.",
-            "A tool that cannot reach the cluster says so in one sentence and exits 1, as for a wrong command line; "
-                + "`doctor` and `status` have codes of their own.",
+            "This page is generated from `Sources/Tools`. `martlet TOOL --help` prints the same information.",
+            "`make install` also installs the tools under Kafka's script names. For example, "
+                + "`kafka-topics.sh` runs `martlet topics`.",
+            "A tool prints an error and exits with status 1 if it cannot reach the cluster or an argument is wrong. "
+                + "`doctor` and `status` have their own exit codes.",
             "During an outage, every tool prints [the cause and the remedy](operations/README.md) on standard error.",
             "",
             "Without `--bootstrap-server`, a tool uses the `bootstrap.servers` client property, then the environment "
@@ -21,8 +21,8 @@ enum ToolsPage {
         for page in Tools.pages.sorted(by: { $0.name < $1.name }) { lines += section(page) }
         lines += [
             "", "## Programs that need Java", "",
-            "These of Kafka's load classes of Java's, which cannot be done here. Under their names stands how Kafka's own "
-                + "are started, beside this cluster.", "", "| program | how to start it |",
+            "These Kafka programs load Java classes, which Martlet cannot do. Running one of these names prints how "
+                + "to start Kafka's own program against this cluster.", "", "| program | how to start it |",
             "|---|---|",
         ]
         for program in JavaProgram.all {
@@ -36,18 +36,18 @@ enum ToolsPage {
         let call = "martlet \(page.name)" + (page.synopsis.isEmpty ? "" : " \(page.synopsis)")
         let scripts = page.scripts.map { "`\($0)`" }.joined(separator: ", ")
         lines.append("`\(call)`" + (scripts.isEmpty ? "" : ", in Kafka \(scripts)"))
-        lines += ["", "| flag | meaning |", "|---|---|"]
+        lines += ["", "| flag | description |", "|---|---|"]
         for flag in page.shownFlags {
             let older = flag.aliases.map { "`--\($0)`" }.joined(separator: ", ")
-            let note = older.isEmpty ? "" : " Older: \(older)."
+            let note = older.isEmpty ? "" : " Legacy names: \(older)."
             lines.append("| `\(cell(flag.usage))` | \(cell(flag.explanation))\(note) |")
         }
         for flag in page.flags {
             switch flag.kind {
             case .gone(let instead):
-                lines.append("| `--\(flag.name)` | Gone: use \(cell(instead)). |")
+                lines.append("| `--\(flag.name)` | Removed: use \(cell(instead)). |")
             case .notYet(let missing):
-                lines.append("| `--\(flag.name)` | Not served yet: needs \(cell(missing)). |")
+                lines.append("| `--\(flag.name)` | Not supported yet: needs \(cell(missing)). |")
             default: break
             }
         }

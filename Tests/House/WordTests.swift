@@ -23,22 +23,22 @@ struct WordTests {
         for file in tree.swift {
             let parts = file.folders + [String(file.name.dropLast(".swift".count))]
             for part in parts where banned.contains(part) {
-                Issue.record("\(file.path): \(part) says nothing")
+                Issue.record("\(file.path): \(part) is too generic a name")
             }
             let stem = file.name.split(separator: "+")[0]
             #expect(
                 !["Utils", "Helpers", "Util.swift", "Utils.swift", "Helpers.swift"].contains {
                     stem.hasSuffix($0)
-                }, "\(file.path) says nothing")
+                }, "\(file.path) is too generic a name")
         }
     }
 
     @Test func `sources do not force-try, force-cast, call fatalError or swallow errors`() {
         expectNone(
             of: ["try!", " as! ", " try? ", "(try? ", "fatalError("], in: tree.sources,
-            "handle the error, or say by preconditionFailure why it cannot be",
+            "handle the error, or use preconditionFailure to state why it cannot occur",
             except: { ["WireGeneratorPlugin", "wire-generator"].contains($0.room) })
-        expectNone(of: ["catch {}", "catch { }"], in: tree.sources, "an error is answered")
+        expectNone(of: ["catch {}", "catch { }"], in: tree.sources, "errors must be handled")
     }
 
     @Test func `server modules do not use Swift concurrency or Dispatch`() {
@@ -50,28 +50,28 @@ struct WordTests {
         expectNone(
             of: ["Task {", "Task.detached", "Task.sleep", " async ", "await ", "DispatchQueue"],
             in: tree.sources.filter { servers.contains($0.room) },
-            "one loop owns a partition; loops exchange messages")
+            "server modules must use event loops")
     }
 
     @Test func `tests do not sleep`() {
         expectNone(
             of: [" sleep(", "\tsleep(", "usleep(", "Task.sleep", ".sleep(for"], in: tree.tests,
-            "a test waits for a condition, never for time")
+            "wait for a condition instead of sleeping")
     }
 
     @Test func `unsafe code appears only in approved modules`() {
         expectNone(
-            of: ["unsafe "], in: tree.sources, "unsafe code has five rooms",
+            of: ["unsafe "], in: tree.sources, "this module must not use unsafe code",
             except: { FloorPlan.unsafeRooms.contains($0.room) || $0.room == "wire-generator" })
         expectNone(
             of: ["@unchecked Sendable", "nonisolated(unsafe)"], in: tree.sources,
-            "Sendable is earned", except: { FloorPlan.uncheckedRooms.contains($0.room) })
+            "this module must not bypass Sendable checks", except: { FloorPlan.uncheckedRooms.contains($0.room) })
         for file in tree.sources {
             let isUnchecked =
                 file.text.contains("@unchecked Sendable")
                 || file.text.contains("nonisolated(unsafe)")
             let isExplained = !isUnchecked || file.text.contains("SAFETY:")
-            #expect(isExplained, "\(file.path): say who guarantees what")
+            #expect(isExplained, "\(file.path): add a SAFETY: comment")
         }
     }
 
@@ -104,7 +104,7 @@ struct WordTests {
         for file in tree.files where !file.isSwift && !file.path.hasSuffix(".md") {
             for word in ["pkill", "killall"] {
                 for (number, _) in file.lines(with: word) {
-                    Issue.record("\(file.path):\(number): \(word) ends what it did not start")
+                    Issue.record("\(file.path):\(number): \(word) can kill unrelated processes")
                 }
             }
         }
@@ -116,7 +116,7 @@ struct WordTests {
                 let next = number < file.lines.count ? file.lines[number] : ""
                 guard line.contains("func ") || next.contains("func ") else { continue }
                 let name = line.contains("func ") ? line : next
-                #expect(name.contains("func `"), "\(file.path):\(number): a test is a sentence")
+                #expect(name.contains("func `"), "\(file.path):\(number): a test name must be a sentence in backticks")
             }
         }
     }

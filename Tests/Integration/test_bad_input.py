@@ -113,7 +113,7 @@ class Strangers(Visits):
             # Use a valid length prefix, so that only the request itself is malformed.
             body = chance.randbytes(size)
             self.assertEqual(self.refused(GARBAGE, struct.pack(">i", size) + body), b"")
-        self.one_line(GARBAGE, "requestRefused")
+        self.one_line(GARBAGE, "requestRejected")
 
     def test_garbage_in_every_request_that_is_served_closes_the_connection(self):
         chance = random.Random(2)
@@ -367,7 +367,7 @@ class WrongStarts(Start):
             start = end
         with open(path, "wb") as file:
             file.write(batches)
-        self.assert_refused(self.data, "newer software", "metadata.version is 9000", kept=False)
+        self.assert_refused(self.data, "newer version", "metadata.version is 9000", kept=False)
 
 
 @unittest.skipUnless(os.geteuid() == 0, "mounting takes root")
@@ -417,7 +417,7 @@ class WrongDisks(Start):
         # test_disk).
         self.cluster.format()
         self.fill()
-        self.assert_refused(self.data, "full disk", "make room")
+        self.assert_refused(self.data, "full disk", "Free disk space")
 
     def test_formatting_a_disk_not_to_be_written_on(self):
         self.read_only(True)

@@ -128,7 +128,7 @@ class Damage(unittest.TestCase):
         leader = self.cluster.leader("orders", 0)
         path = self.file(leader, "orders", "log")
         flip(path)
-        self.wait_for(leader, "segmentDamaged partition=orders-0", timeout=60)
+        self.wait_for(leader, "segmentCorrupt partition=orders-0", timeout=60)
         # The consumer does not verify checksums, which is librdkafka's default.
         deadline = time.monotonic() + 60
         is_filled = False
@@ -210,7 +210,7 @@ class Damage(unittest.TestCase):
         text = node.tail(100_000)
         self.assertEqual(text.count("replicasDiffer"), 1)
         self.assertIn("from=0 below=", text)
-        self.assertNotIn("segmentDamaged", text)
+        self.assertNotIn("segmentCorrupt", text)
         self.assertEqual(self.metric(number, "martlet_log_differing_segments"), 1)
 
     def wait_for_rounds(self, number):
@@ -230,16 +230,16 @@ class Damage(unittest.TestCase):
         path = self.file(1, "alone", "log")
         # Corrupt a record rather than the batch header, so that the following batches remain readable.
         flip(path, os.path.getsize(path) // 2 + 50_000)
-        self.wait_for(1, "segmentNotRepaired partition=alone-0")
+        self.wait_for(1, "segmentRepairFailed partition=alone-0")
         self.wait_for_rounds(1)
         text = self.cluster.nodes[1].tail(100_000)
-        self.assertEqual(text.count("segmentDamaged"), 1)
-        self.assertEqual(text.count("segmentNotRepaired"), 1)
+        self.assertEqual(text.count("segmentCorrupt"), 1)
+        self.assertEqual(text.count("segmentRepairFailed"), 1)
         self.assertIn(f"file={path}", text)
         self.assertEqual(self.metric(1, "martlet_log_damaged_segments"), 1)
         # Fetches of the corrupt batch return an error. Other fetches and writes still succeed.
         self.write("alone", 5, first=60)
-        hole = int(re.search(r"segmentNotRepaired .*from=(\d+)", text).group(1))
+        hole = int(re.search(r"segmentRepairFailed .*from=(\d+)", text).group(1))
         for first, last in ((0, hole - 1), (hole + 1, 64)):
             consumer = self.reader(first)
             for number in range(first, last + 1):
@@ -341,14 +341,14 @@ class Damage(unittest.TestCase):
             flip(path, place)
             node.start()
             self.assertNotEqual(node.process.wait(20), 0, f"a flip at {place} was believed")
-            self.assertIn(f"{path} is damaged", node.tail(5))
+            self.assertIn(f"{path} is corrupt", node.tail(5))
             with open(path, "wb") as file:
                 file.write(whole)
         with open(path, "wb") as file:
             file.write(whole[:-20])
         node.start()
         self.assertNotEqual(node.process.wait(20), 0, "a snapshot without its end was believed")
-        self.assertIn(f"{path} is damaged", node.tail(5))
+        self.assertIn(f"{path} is corrupt", node.tail(5))
         # Follow the advice in the error message. The node then copies the metadata from the intact voters.
         self.assertIn("move the directory away", node.tail(5))
         os.rename(directory, os.path.join(self.cluster.directory, "away"))
@@ -373,7 +373,7 @@ class Damage(unittest.TestCase):
         for _ in range(2):
             node.start()
             self.assertEqual(node.process.wait(20), 1)
-            self.assertIn(f"{path} is damaged from byte", node.tail(5))
+            self.assertIn(f"{path} is corrupt at byte", node.tail(5))
             self.assertEqual(os.path.getsize(path), len(whole))
         said = re.search(r"\((truncate -s \d+ .*?)\)", node.tail(5)).group(1)
         topics = ("topics", "--bootstrap-server", self.cluster.bootstrap, "--list")

@@ -101,7 +101,7 @@ class Descriptors(unittest.TestCase):
         self.start(ENOUGH, log_flush_before_ack="false", log_flush_offset_checkpoint_interval_ms=1000)
         self.write(b"first")
         self.wait_for(lambda: self.has_checkpoint(1))
-        self.assertEqual(self.lines("descriptorsSpent"), [])
+        self.assertEqual(self.lines("fileDescriptorsExhausted"), [])
 
     def test_it_has_more_logs_than_descriptors(self):
         self.start(TOO_FEW)

@@ -272,7 +272,7 @@ class Moves(Directories):
         os.rename(place, f"{place}.{'0' * 32}-future")
         self.node.start()
         self.node.wait_ready()
-        self.assertIn("copyTakenForLog", self.node.tail(200))
+        self.assertIn("futureLogPromoted", self.node.tail(200))
         self.assertEqual(len(read_all(self.cluster.bootstrap, "orders", 0)), 121)
 
     def test_a_compacted_log_moves_to_and_fro(self):

@@ -139,7 +139,7 @@ class FullDisk(unittest.TestCase):
         # The metadata log uses its reserved space, so topics can still be created.
         self.cluster.create_topic("born-on-a-full-disk", 1, 1)
         self.disk.make_room()
-        self.wait_for("diskHasRoom")
+        self.wait_for("diskSpaceAvailable")
         after, failed = self.write(producer, "orders", 20)
         self.assertEqual(failed, [])
         self.assertEqual(len(after), 20)
@@ -183,7 +183,7 @@ class FullDisk(unittest.TestCase):
         # Setting the retention limit needs a write to the metadata log. Retention then frees space for all logs.
         run("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--entity-type",
             "topics", "--entity-name", "orders", "--add-config", f"retention.bytes={2 * MIB}")
-        self.wait_for("diskHasRoom")
+        self.wait_for("diskSpaceAvailable")
         after, failed = self.write(producer, "orders", 20)
         self.assertEqual(failed, [])
         self.assertEqual(len(after), 20)

@@ -144,7 +144,7 @@ class Background(unittest.TestCase):
             ["bash", "-c", '"$0" server-start -daemon <(cat "$1")', BINARY, node.config], capture_output=True,
             text=True, timeout=LIMIT)
         self.assertEqual(piped.returncode, 1)
-        self.assertIn("can be read only once", piped.stderr)
+        self.assertIn("is not a regular file", piped.stderr)
         self.addCleanup(run, "server-stop", "--node-id", str(identity), check=False)
         done = start("--override", "num.partitions=7")
         self.assertEqual((done.returncode, done.stdout, done.stderr), (0, "", ""))

@@ -93,7 +93,7 @@ class Operations(Page):
     def test_security(self):
         self.configs()
         said = self.play("docs/operations/security.md")
-        self.assertIn("certificatesRenewed", said["Rotate a certificate"])
+        self.assertIn("certificatesReloaded", said["Rotate a certificate"])
 
     def test_deploy(self):
         self.configs()

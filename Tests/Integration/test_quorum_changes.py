@@ -16,9 +16,9 @@ from cluster import Cluster, Node, run
 # The default timeout in seconds.
 NEVER = 30
 # Error messages with which the leader rejects a voter change that may succeed on retry.
-LATER = "lagging behind|another change|not committed|be asked yet"
+LATER = "lagging behind|Another voter change|not committed|cannot contact voter"
 # The error message for a change that was appended but not committed in time. It may still take effect.
-PERHAPS = "have not committed the change in time"
+PERHAPS = "not committed before the timeout"
 
 
 def waited(what, condition, limit=NEVER):
@@ -274,7 +274,7 @@ class Dynamic(UnderLoad):
         # The controller is not running, so the leader cannot reach its endpoint.
         self.refused(
             cluster.tool("--command-config", cluster.nodes[14].config, "add-controller",
-                         check=False), "does not answer")
+                         check=False), "did not respond to ApiVersions")
         shown = cluster.tool("--command-config", cluster.nodes[14].config, "add-controller",
                              "--dry-run").stdout
         self.assertIn("DRY RUN of adding controller 14 with directory id ", shown)
@@ -331,7 +331,7 @@ class StaticToDynamic(UnderLoad):
             done = run("features", "--bootstrap-server", cluster.bootstrap, "upgrade",
                        "--feature", "kraft.version=1", check=False)
             said = done.stdout + done.stderr
-            return done if done.returncode == 0 or "have not told" not in said else None
+            return done if done.returncode == 0 or "have not reported" not in said else None
         done = waited("every voter has told its directory", upgraded)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertEqual(sorted(cluster.voters()), [11, 12, 13])

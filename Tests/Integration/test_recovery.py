@@ -104,7 +104,7 @@ class Recovery(unittest.TestCase):
                  if line.startswith(gauge)]
         self.assertTrue(any(float(line.split()[-1]) > 0 for line in shown), shown[:3])
         self.assertEqual(float(shown[-1].split()[-1]), 0)
-        self.assertIn(" logsLeft ", self.node.tail(200))
+        self.assertIn(" logsRemaining ", self.node.tail(200))
         together, _ = self.reopen(4)
         print(f"{LOGS} logs: one thread {alone:.2f} s, four {together:.2f} s", flush=True)
         self.assertGreater(alone, LOGS * PAUSE)
@@ -121,7 +121,7 @@ class Recovery(unittest.TestCase):
         for stop in (self.node.kill, self.node.terminate):
             self.node.start()
             self.node.wait_ready()
-            self.assertIn(" ERROR logNotOpened partition=orders-0 ", self.node.tail(200))
+            self.assertIn(" ERROR logOpenFailed partition=orders-0 ", self.node.tail(200))
             answers = []
             producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "message.timeout.ms": 2_000})
             for partition in range(2):

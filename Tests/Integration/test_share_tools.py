@@ -271,7 +271,7 @@ class WithoutShareGroups(unittest.TestCase):
             with self.subTest(words):
                 done = run(*words, "--bootstrap-server", cluster.bootstrap, check=False)
                 self.assertEqual(done.returncode, 1)
-                self.assertIn("The cluster serves no share groups: its feature share.version is 0.\n", done.stderr)
+                self.assertIn("The cluster has share groups disabled: share.version is 0.\n", done.stderr)
 
 
 if __name__ == "__main__":

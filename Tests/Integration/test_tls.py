@@ -135,7 +135,7 @@ class Nodes(Encrypted):
         refused("ssl.truststore", name="admin", ssl_truststore_location=stranger.authority)
         refused("password", name="admin", ssl_keystore_location=self.certificates.path("none.p12"),
                 ssl_keystore_type="PKCS12")
-        self.assertIn("notEncrypted", self.log() + self.log(2) + self.log(3))
+        self.assertIn("tlsHandshakeFailed", self.log() + self.log(2) + self.log(3))
 
     def test_plaintext_is_told_what_to_do(self):
         for tool, *more in (["topics", "--list"], ["doctor"]):

@@ -769,13 +769,13 @@ class WithoutACluster(unittest.TestCase):
         with socket.socket() as closed:
             # Bind without listening, so that no other process takes the port and connections are refused.
             closed.bind(("127.0.0.1", PORT_BASE + 290))
-            self.check_sentences(f"127.0.0.1:{PORT_BASE + 290}", "could be reached within")
+            self.check_sentences(f"127.0.0.1:{PORT_BASE + 290}", "could not connect to")
 
     def test_a_cluster_that_says_nothing_is_told_in_a_sentence(self):
         with socket.socket() as deaf:
             deaf.bind(("127.0.0.1", PORT_BASE + 291))
             deaf.listen(200)
-            self.check_sentences(f"127.0.0.1:{PORT_BASE + 291}", "and had no answer within")
+            self.check_sentences(f"127.0.0.1:{PORT_BASE + 291}", "but received no response within")
 
     def test_wrong_command_lines_are_refused_before_anything_is_asked(self):
         nobody = ["--bootstrap-server", f"127.0.0.1:{PORT_BASE + 292}"]
@@ -787,7 +787,7 @@ class WithoutACluster(unittest.TestCase):
                 with self.subTest(tool=name, words=table[name]):
                     self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
                     self.assertEqual(done.stdout, "")
-                    self.assertNotIn("could be reached", done.stderr)
+                    self.assertNotIn("could not connect to", done.stderr)
                     self.assertNotEqual(done.stderr.strip(), "")
 
     def test_a_metadata_directory_of_its_own_is_formatted_too(self):

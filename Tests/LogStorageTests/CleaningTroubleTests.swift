@@ -23,7 +23,7 @@ struct CleaningTroubleTests {
         #expect(test.system.names(TestLog.directory).allSatisfy { !$0.hasSuffix(".swap") })
         #expect(try test.log.adopt(#require(ready), of: job, now: 2000) == nil)
         guard case .closed = try job.step() else {
-            Issue.record("a closed job goes on")
+            Issue.record("a closed job kept running")
             return
         }
         try test.append([("b", "1")])
@@ -82,7 +82,7 @@ struct CleaningTroubleTests {
         while case .more = try job.step() {}
         #expect(isCut)
         guard case .closed = try job.step() else {
-            Issue.record("a closed job goes on")
+            Issue.record("a closed job kept running")
             return
         }
         #expect(log.isCleaning)

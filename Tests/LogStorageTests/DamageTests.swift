@@ -176,7 +176,7 @@ struct DamageTests {
         let job = try #require(try test.log.beginRepair(scan, now: 2000))
         while case .more = try job.step() {}
         guard case .wants(let offset, let end) = try job.step() else {
-            Issue.record("nothing is wanted")
+            Issue.record("no batches were requested")
             return
         }
         let bytes = try other.log.read(from: offset, upTo: end, maxBytes: 300, minOneBatch: true)
@@ -270,7 +270,7 @@ struct DamageTests {
         #expect(throws: LogError.self) { try job.supply(bytes) }
         #expect(throws: LogError.self) { try job.supply(.empty) }
         guard case .wants = try job.step() else {
-            Issue.record("what was refused is still wanted")
+            Issue.record("the rejected batches were not requested again")
             return
         }
         try test.log.cleaningFailed(job)

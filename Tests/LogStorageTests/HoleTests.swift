@@ -52,7 +52,7 @@ struct HoleTests {
             #expect(found.path == log)
             #expect([size * 2, size * 3].contains(found.position), "byte \(place)")
             #expect(found.newerSegments == (isRolled ? 1 : 0))
-            #expect(test.system.contents(log) == bytes, "nothing is cut")
+            #expect(test.system.contents(log) == bytes, "the file must not be truncated")
         }
     }
 

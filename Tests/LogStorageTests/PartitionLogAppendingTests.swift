@@ -72,7 +72,7 @@ struct PartitionLogAppendingTests {
         #expect(test.log.endOffset(of: 5) == OffsetAndEpoch(offset: 1, epoch: 5))
         #expect(test.log.endOffset(of: 4) == OffsetAndEpoch(offset: 1, epoch: 3))
         try test.stopAndStart()
-        #expect(test.log.latestEpoch == 3, "a start cannot tell it from one that was lost")
+        #expect(test.log.latestEpoch == 3, "startup cannot distinguish an empty epoch from a lost one")
         try test.log.beginEpoch(5)
         let older = makeBatch([2], at: 1, epoch: 4)
         #expect(throws: LogError.epochGoesBack(last: 5, found: 4)) {
@@ -140,7 +140,7 @@ struct PartitionLogAppendingTests {
         }
         for sequence in 1...2 {
             guard case .appended = try send(&test, Int32(sequence)) else {
-                Issue.record("\(sequence) is taken for a repeated one")
+                Issue.record("\(sequence) was treated as a duplicate")
                 return
             }
         }
@@ -155,7 +155,7 @@ struct PartitionLogAppendingTests {
         _ = try send(&test, 1)
         for round in 0..<3 {
             guard case .duplicate(let earlier) = try send(&test, 1) else {
-                Issue.record("taken twice in round \(round)")
+                Issue.record("a duplicate was appended in round \(round)")
                 return
             }
             #expect(earlier.firstOffset == 1)
@@ -171,7 +171,7 @@ struct PartitionLogAppendingTests {
         }
         try test.log.truncate(to: 1, now: 0)
         guard case .appended = try send(&test, 1) else {
-            Issue.record("a truncated batch is forgotten")
+            Issue.record("a truncated batch was treated as a duplicate")
             return
         }
     }

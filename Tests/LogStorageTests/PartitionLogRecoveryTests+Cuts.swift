@@ -44,7 +44,7 @@ extension PartitionLogRecoveryTests {
         try test.checkpoint()
         #expect(!test.log.isCutUnsynced)
         try test.crashAndStart(keepEverything: true)
-        #expect(test.log.isCutUnsynced, "the process may have been killed right after another")
+        #expect(test.log.isCutUnsynced, "the process may have been killed after a truncation")
     }
 
     @Test func `data loss is detected again once a truncation has been checkpointed`() throws {

@@ -30,7 +30,7 @@ struct PartitionLogRecoveryTests {
         #expect(test.log.opening.wasRecovered)
         #expect(test.log.opening.bytesCutOff == 0)
         #expect(test.log.logEndOffset == 10)
-        #expect(test.log.durableOffset == 0, "the page cache is not the disk")
+        #expect(test.log.durableOffset == 0, "data in the page cache is not durable")
         #expect(test.log.latestEpoch == 2)
         #expect(test.log.endOffset(of: 0) == OffsetAndEpoch(offset: 5, epoch: 0))
         #expect(try test.readAll().count == 10)
@@ -122,9 +122,9 @@ struct PartitionLogRecoveryTests {
         test.saved.wasCleanShutdown = true
         let log = try TestLog.open(test.system, test.configuration, test.saved)
         #expect(log.logEndOffset == 5)
-        #expect(try !send(4, to: log), "it is known")
+        #expect(try !send(4, to: log), "the batch is a duplicate")
         // A negative delta makes the header invalid, which ends the replay of its segment.
-        if bit != 7 { #expect(try !send(3, to: log), "it lies behind the damage") }
+        if bit != 7 { #expect(try !send(3, to: log), "the batch follows the corrupt one") }
         #expect(try send(5, to: log))
         try log.roll(now: 0)
         #expect(try send(6, to: log))
@@ -153,7 +153,7 @@ struct PartitionLogRecoveryTests {
         #expect(test.system.contents(path(Self.log)) == bytes)
         var scan = try #require(log.scan(at: 0, below: 6))
         guard case .damaged = try scan.step() else {
-            Issue.record("the scrubber finds nothing")
+            Issue.record("the scan found no corruption")
             return
         }
     }
@@ -187,7 +187,7 @@ struct PartitionLogRecoveryTests {
         for index in 2..<7 {
             let verdict = try it.log.checkProducer(batch(index, 2).header)
             guard case .duplicate(let known) = verdict else {
-                Issue.record("batch \(index) is not known again")
+                Issue.record("batch \(index) was not detected as a duplicate")
                 continue
             }
             #expect(known.firstOffset == Offset(Int64(index * 4 + 2)))
@@ -346,7 +346,7 @@ struct PartitionLogRecoveryTests {
     @Test func `an empty log keeps its non-zero start offset across crashes and restarts`() throws {
         var test = try TestLog()
         try test.log.truncateFully(andStartAt: 10, now: 0)
-        #expect(test.log.keptEnd == 0, "its directory may be lost with the power")
+        #expect(test.log.keptEnd == 0, "a power failure could lose the directory")
         try test.crashAndStart(keepEverything: true)
         #expect(test.log.logEndOffset == 10)
         #expect(test.log.keptEnd == 0)
@@ -436,7 +436,7 @@ struct PartitionLogRecoveryTests {
         test.saved.areGapsBelieved = true
         try test.crashAndStart(keepEverything: true)
         #expect(test.log.logEndOffset == 11)
-        #expect(test.log.cleanedUpTo == 0, "what lies before the gap may never have been compacted")
+        #expect(test.log.cleanedUpTo == 0, "records before the gap may be uncompacted")
         test.save()
         test.saved.areGapsBelieved = false
         try test.crashAndStart(keepEverything: true)

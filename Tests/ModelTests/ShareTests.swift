@@ -2,7 +2,7 @@ import Testing
 
 @testable import Model
 
-@Suite("EvenShare and RangeShare")
+@Suite("Balanced quotas and range assignment")
 struct ShareTests {
     @Test func `even quotas account for the items that members already have`() {
         #expect(taken([3, 1, 2], of: EvenShare(of: 7, having: [3, 0, 0])) == [1])

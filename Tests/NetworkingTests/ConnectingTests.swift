@@ -50,7 +50,7 @@ struct ConnectingTests {
         withExtendedLifetime(client) {}
     }
 
-    @Test func `the addresses of a name rotate after failures`() throws {
+    @Test func `the IP addresses of a host name are tried in rotation after failures`() throws {
         let addresses = try ["10.0.0.1", "::1", "10.0.0.2"].flatMap {
             try Resolver.addresses(of: $0, port: 1, .numeric, operation: "connect")
         }
@@ -119,7 +119,7 @@ struct ConnectingTests {
         try server.loops[0].run { carried.connection.close(discarding: false) }
         // Name resolution may already have failed, so accept any close reason.
         guard case .closed = try recorder.events.take() else {
-            Issue.record("not closed")
+            Issue.record("the connection must be closed")
             return
         }
     }
@@ -139,7 +139,7 @@ struct ConnectingTests {
                 host: "127.0.0.1", port: server.port, options: SocketOptions(framing: .none),
                 loops: [server.loop]
             ) { _ in nil }
-            Issue.record("listened twice")
+            Issue.record("listening on a port in use must fail")
         } catch {
             #expect(error.kind == .addressInUse)
             #expect(error.address == "127.0.0.1:\(server.port)")
@@ -149,7 +149,7 @@ struct ConnectingTests {
                 host: "192.0.2.1", port: 0, options: SocketOptions(framing: .none),
                 loops: [server.loop]
             ) { _ in nil }
-            Issue.record("listened elsewhere")
+            Issue.record("listening on a non-local address must fail")
         } catch {
             #expect(error.kind == .addressNotAvailable)
         }

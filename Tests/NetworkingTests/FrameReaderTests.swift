@@ -76,7 +76,7 @@ struct FrameReaderTests {
         let stream = writer.finish().array
         do throws(FrameReader.InvalidLength) {
             _ = try feed.read(stream[...], limit: .max)
-            Issue.record("accepted")
+            Issue.record("the invalid length must be rejected")
         } catch {
             #expect(error.length == Int64(length))
         }
@@ -125,14 +125,14 @@ struct FrameReaderTests {
         #expect(feed.reader.heldByteCount == (2 << 20) * FrameReader.growth)
     }
 
-    @Test func `recycling the read arena does not overwrite a retained frame`() throws {
+    @Test func `recycling the shared read buffer does not overwrite a retained frame`() throws {
         var feed = Feed(.lengthPrefixed(limit: 1000))
         let stream = SharedBytes([1, 2, 3]).framed.array
         _ = try feed.read(stream[...], limit: .max)
         let kept = feed.frames
         feed.frames = []
         feed.arena.recycle()
-        #expect(feed.arena.used > 0, "a frame is kept")
+        #expect(feed.arena.used > 0, "a retained frame must prevent recycling")
         #expect(kept == [[1, 2, 3]])
         _ = kept
         for _ in 0..<5_000 {

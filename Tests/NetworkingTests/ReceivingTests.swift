@@ -100,7 +100,7 @@ struct ReceivingTests {
         let second = try server.accepted.take()
         rude.reset()
         guard case .closed(.failed(let error)) = try second.recorder.events.take() else {
-            Issue.record("no failure")
+            Issue.record("the connection must fail")
             return
         }
         #expect(error.kind == .reset)
@@ -114,7 +114,7 @@ struct ReceivingTests {
         peer.send(SharedBytes([1]).framed.array)
         peer.reset()
         guard case .closed(.failed(let error)) = try recorder.events.take() else {
-            Issue.record("no failure")
+            Issue.record("the connection must fail")
             return
         }
         #expect(error.kind == .reset)
@@ -149,7 +149,7 @@ struct ReceivingTests {
             peer.send(SharedBytes([UInt8(round)]).framed.array)
             while got < 2 * (round + 1) {
                 guard case .received(let frames) = try recorder.events.take() else {
-                    Issue.record("not frames")
+                    Issue.record("the next event must contain frames")
                     return
                 }
                 #expect(frames.allSatisfy { $0 == [UInt8(round)] })
@@ -196,7 +196,7 @@ struct ReceivingTests {
         // Creating a half-open connection requires CAP_NET_ADMIN, so skip the test without it.
         guard peer.vanish() else { return }
         guard case .closed(.failed(let error)) = try recorder.events.take() else {
-            Issue.record("closed for another reason")
+            Issue.record("the connection must close with an error")
             return
         }
         #expect(error.kind == .reset)

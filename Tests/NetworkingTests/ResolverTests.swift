@@ -7,7 +7,7 @@ import Testing
 
 @Suite("Resolver")
 struct ResolverTests {
-    @Test func `shares one slow lookup among all connection attempts to a host`() {
+    @Test func `the resolver shares one slow DNS lookup among all connection attempts to a host`() {
         let lookups = Atomic(0)
         let ports = Mutex<[UInt16]>([])
         let (release, done) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))

@@ -103,10 +103,10 @@ struct SendingTests {
         // The step that contains the corrupt unit is not sent, and the connection closes.
         #expect((peer.receive(3_000_000)?.allSatisfy { $0 < 90 } != false) as Bool)
         guard case .closed(.failed(let error)) = try recorder.events.take() else {
-            Issue.record("the connection goes on")
+            Issue.record("the connection must fail")
             return
         }
-        #expect(error.description.contains("damaged"))
+        #expect(error.description.contains("corrupt"))
     }
 
     @Test func `file verification starts at a unit boundary and handles units larger than a read`()
@@ -235,7 +235,7 @@ struct SendingTests {
         let expected = isClosed ? [1] : [1] + content
         #expect((peer.receive(3_000) == expected) as Bool)
         guard case .closed(.failed(let error)) = try recorder.events.take() else {
-            Issue.record("no failure")
+            Issue.record("the connection must fail")
             return
         }
         #expect(error.kind == .failed)
@@ -314,7 +314,7 @@ struct SendingTests {
         _ = try server.loops[0].run { carried.connection.send([.bytes(piece)]) }
         peer.reset()
         guard case .closed(.failed(let error)) = try recorder.events.take() else {
-            Issue.record("no failure")
+            Issue.record("the connection must fail")
             return
         }
         #expect(error.kind == .reset)

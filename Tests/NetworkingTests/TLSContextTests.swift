@@ -125,7 +125,7 @@ struct TLSContextTests {
         #expect(try renew(settings).contains("ssl.allow.san.changes"))
         try certificates.make("node", subject: "/CN=other", names: names + ",DNS:more")
         #expect(
-            try renew(settings).contains("for CN=other, and the one in use for CN=node,O=Example"))
+            try renew(settings).contains("from CN=node,O=Example to CN=other"))
         var free = settings
         free.allowsOtherSubject = true
         #expect(try renew(free, isTrial: true) == "renewed")

@@ -88,7 +88,7 @@ final class FlushQueueTests {
         #expect(queue.busySince == nil)
     }
 
-    @Test func `reports other work as blocking only while a sync waits behind it`() {
+    @Test func `the flusher counts a task as blocking only while a sync waits for it`() {
         queue.add {}
         #expect(begin(at: 30) != nil)
         queue.workBegins()

@@ -157,7 +157,7 @@ struct LinuxFileSystemTests {
         let lock = try files.lock(directory.path)
         do {
             _ = try files.lock(directory.path)
-            Issue.record("locked twice")
+            Issue.record("the second lock attempt must fail")
         } catch {
             #expect(error.kind == .locked)
             #expect(error.path == directory.path)

@@ -67,7 +67,7 @@ struct LinuxFileTests {
         try file.write([mebibyte], at: 0)
         try file.sync()
         #expect(file.isResident(at: 0, count: 1 << 20))
-        #expect(file.isResident(at: 0, count: 5 << 20), "behind the end is nothing to wait for")
+        #expect(file.isResident(at: 0, count: 5 << 20), "bytes past the end need no disk I/O")
         #expect(Kernel.forgetPages(file.path))
         #expect(!file.isResident(at: 0, count: 1 << 20))
         _ = try file.read(at: 0, count: 1 << 20)
@@ -80,7 +80,7 @@ struct LinuxFileTests {
         let raw = unsafe open(file.path, O_RDONLY)
         defer { close(raw) }
         #expect(martlet_is_mapped(raw, 0, 1 << 20) == 0)
-        #expect(martlet_is_mapped(raw, 0, 1 << 20) == 0, "to ask has nothing read")
+        #expect(martlet_is_mapped(raw, 0, 1 << 20) == 0, "the check must not load pages")
         _ = try file.read(at: 5_000, count: 10_000)
         for range in [5_000..<15_000, 4_096..<16_384, 4_095..<5_000, 16_383..<16_385] {
             let (offset, count) = (Int64(range.lowerBound), Int64(range.count))
@@ -99,12 +99,12 @@ struct LinuxFileTests {
         file.watchDisk()
         try file.write([SharedBytes([UInt8](repeating: 5, count: 1 << 20))], at: 0)
         try file.sync()
-        #expect(file.isResident(at: 0, count: 1 << 20), "what was written needs no check")
+        #expect(file.isResident(at: 0, count: 1 << 20), "written data needs no verification")
         #expect(Kernel.forgetPages(file.path))
         return file
     }
 
-    @Test func `watchDisk disables read-ahead, so only the requested pages are cached`() throws {
+    @Test func `disk read tracking disables read-ahead, so only the requested pages are cached`() throws {
         let file = try makeCold()
         #expect(try file.read(at: 4096, count: 4096).count == 4096)
         file.noteChecked(4096..<8192)
@@ -149,7 +149,7 @@ struct LinuxFileTests {
         #expect(!file.isResident(at: 0, count: 1))
     }
 
-    @Test func `a FileUse keeps the descriptor open after the file is closed`() throws {
+    @Test func `an open file reference keeps the descriptor open after the file is closed`() throws {
         let file = try #require(try make() as? LinuxFile)
         try file.write([[1, 2]], at: 0)
         var use = file.use()

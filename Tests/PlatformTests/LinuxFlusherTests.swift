@@ -24,7 +24,7 @@ struct LinuxFlusherTests {
             syncs.add()
             begun.put(())
             var answer: FileError?
-            do { answer = try leave.take() } catch { preconditionFailure("nobody gave leave") }
+            do { answer = try leave.take() } catch { preconditionFailure("the sync was never released") }
             if let answer { throw answer }
         }
         func size() throws(FileError) -> Int64 { 0 }
@@ -73,7 +73,7 @@ struct LinuxFlusherTests {
     @Test func `syncfs is used for more than 16 files unless there is too much dirty data`() {
         #expect(!SyncGroup.syncsAll(count: 16) { 0 })
         #expect(SyncGroup.syncsAll(count: 17) { 0 })
-        #expect(SyncGroup.syncsAll(count: 17) { -5 }, "not known")
+        #expect(SyncGroup.syncsAll(count: 17) { -5 }, "the dirty byte count is unknown")
         #expect(SyncGroup.syncsAll(count: 17) { 49 << 20 })
         #expect(!SyncGroup.syncsAll(count: 17) { 50 << 20 })
         #expect(SyncGroup.syncsAll(count: 2000) { 2000 << 20 })

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("LogWriter")
 struct LogWriterTests {
-    @Test func `drops the oldest lines while the output blocks and reports their number`() throws {
+    @Test func `the log writer drops and counts the oldest lines while output blocks`() throws {
         let written = Inbox<String>()
         let permits = Inbox<Void>()
         let dropped = Inbox<Void>()

@@ -69,7 +69,7 @@ struct LoopTeamTests {
         #expect(try came.take() == 2)
     }
 
-    @Test func `a loop outside a team never shares threads with other loops`() throws {
+    @Test func `an event loop without thread sharing never runs on another loop's thread`() throws {
         let loner = try RunningLoop()
         for (asking, asked) in [(first.loop, loner.loop), (loner.loop, first.loop)] {
             let came = Inbox<Bool>()
@@ -83,7 +83,7 @@ struct LoopTeamTests {
         }
     }
 
-    @Test func `team loops run on one thread at a time and lose no tasks`() throws {
+    @Test func `event loops that share threads run serially and lose no tasks`() throws {
         /// A counter that only its own loop accesses, without a lock.
         final class Count: @unchecked Sendable { var value = 0 }
         let loops = try [first, second, RunningLoop(isInTeam: true), RunningLoop(isInTeam: true)]

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Platform
 
-@Suite("UncheckedRanges")
+@Suite("Unverified file ranges")
 struct UncheckedRangesTests {
     @Test func `adjacent unverified ranges merge on insert and split on removal`() {
         var ranges = UncheckedRanges()

@@ -54,7 +54,7 @@ struct ProducerSnapshotTests {
         let table = try load(Self.golden)
         let repeated = dataBatch(4711, epoch: 3, sequence: 5, count: 5)
         guard case .duplicate(let old) = try table.check(repeated, origin: .client) else {
-            Issue.record("a repeated batch is known after a restart")
+            Issue.record("a duplicate was not detected after a restart")
             return
         }
         #expect(old.firstOffset == 116)

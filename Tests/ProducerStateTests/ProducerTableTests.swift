@@ -91,7 +91,7 @@ struct ProducerTableTests {
         #expect(table.entry(1)?.batches.first?.firstSequence == Int32.max - 1)
         #expect(try check(dataBatch(sequence: 1)) == .append)
         guard case .duplicate = try check(dataBatch(sequence: .max - 1, count: 3)) else {
-            Issue.record("a repeated batch that wraps is known")
+            Issue.record("a duplicate with wrapping sequences was not detected")
             return
         }
         table.apply(dataBatch(at: 3, sequence: .max, count: 1))

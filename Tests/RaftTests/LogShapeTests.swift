@@ -34,12 +34,12 @@ struct LogShapeTests {
         var log = log([(1, 0), (3, 5)], end: 10)
         let id = OffsetAndEpoch(offset: 5, epoch: 1)
         log.addSnapshot(.init(id: id, bytes: 100))
-        #expect(log.compare(offset: 4, epoch: 1) == .isPrefix, "the log still reaches back")
+        #expect(log.compare(offset: 4, epoch: 1) == .isPrefix, "the log still contains the offset")
         #expect(log.compare(offset: 0, epoch: 0) == .needsSnapshot(id))
         log.advanceStart(to: 5, oldest: id)
         #expect(log.compare(offset: 4, epoch: 1) == .needsSnapshot(id))
         #expect(
-            log.compare(offset: 5, epoch: 3) == .needsSnapshot(id), "another history ends there")
+            log.compare(offset: 5, epoch: 3) == .needsSnapshot(id), "the epoch differs from the snapshot's")
         #expect(log.compare(offset: 5, epoch: 1) == .isPrefix)
         #expect(log.compare(offset: 9, epoch: 3) == .isPrefix)
     }

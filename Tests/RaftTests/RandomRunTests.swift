@@ -194,9 +194,9 @@ struct RandomRunTests {
                 replaced += 1
             }
         }
-        #expect(changes > 100, "the runs see changes")
-        #expect(elections > 200, "the runs see elections")
-        #expect(replaced > 5, "wiped voters come back")
+        #expect(changes > 100, "the runs must include voter changes")
+        #expect(elections > 200, "the runs must include elections")
+        #expect(replaced > 5, "wiped voters must rejoin")
     }
 
     @Test(arguments: [(3, 0, false), (3, 1, true), (5, 1, false), (1, 1, true), (5, 0, true)])
@@ -212,6 +212,6 @@ struct RandomRunTests {
             #expect(hasHealed, "Q15: seed \(seed) does not recover")
             elections += run.cluster.check.elections
         }
-        #expect(elections > 120, "the runs see elections")
+        #expect(elections > 120, "the runs must include elections")
     }
 }

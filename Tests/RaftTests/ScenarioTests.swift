@@ -42,6 +42,6 @@ struct ScenarioTests {
         guard let scenario = Self.scenarios.first(where: { $0.name == name }) else { return }
         let text = String(decoding: scenario.text, as: UTF8.self)
         let played = ToyPlay.run(text)
-        #expect(played == text, "\(name) played differently:\n\(played)")
+        #expect(played == text, "\(name) produced a different transcript:\n\(played)")
     }
 }

@@ -103,7 +103,7 @@ struct BatchValidatorTests {
         #expect(rejection(control) == .controlBatch)
     }
 
-    @Test func `accepts and clears the delete horizon bit and unassigned attribute bits`() throws {
+    @Test func `validation clears the delete horizon bit and unassigned attribute bits`() throws {
         let horizon = forged(Goldens.plain) { $0[22] |= 0x40 }
         #expect(try validate(horizon).batch.bytes == Goldens.plain)
         let future = forged(Goldens.gzip) { $0[21] = 0x01 }
@@ -111,7 +111,7 @@ struct BatchValidatorTests {
     }
 
     @Test(arguments: CompressionCodec.allCases, [0, -7, 100_000] as [Int32])
-    mutating func `renumbers records that all have the same offset delta`(
+    mutating func `validation renumbers records that all have the same offset delta`(
         codec: CompressionCodec, delta: Int32
     ) throws {
         // From the 65th record on the correct delta takes two bytes.
@@ -161,7 +161,7 @@ struct BatchValidatorTests {
         rules.packing = .repacked(.none, level: nil)
         #expect(
             rejection(Goldens.zstd) == .tooLarge(size: Goldens.plain.count, max: rules.sizeMax),
-            "what is kept counts too")
+            "the limit applies after recompression")
     }
 
     @Test mutating func `a batch larger than segment.bytes is rejected`() {
@@ -219,13 +219,13 @@ struct BatchValidatorTests {
         #expect(rejection(payload) == nil, "a negative range counts as none")
         rules.timestampType = .logAppendTime
         rules.timestampBeforeMax = .zero
-        #expect(rejection(payload) == nil, "the leader's own time is never off")
+        #expect(rejection(payload) == nil, "the log append time is always in range")
     }
 
     @Test
     mutating func `a LogAppendTime topic rejects batches that a producer marked LogAppendTime`() {
         let claimed = forged(Goldens.plain) { $0[22] |= 0x08 }
-        #expect(rejection(claimed) == nil, "taken for a create time, as in Kafka")
+        #expect(rejection(claimed) == nil, "treated as a create time, as in Kafka")
         rules.timestampType = .logAppendTime
         #expect(rejection(claimed)?.errorCode == .invalidTimestamp)
         #expect(rejection(claimed)?.recordRejections.map(\.index) == [0, 1, 2])

@@ -138,7 +138,7 @@ struct LeaderHighWatermarkTests {
         it.appended(upTo: 5)
         _ = it.acknowledgedBySelf(upTo: 5)
         guard case .recorded(_, let change?) = fetch(&it, 3, from: 0) else {
-            Issue.record("a follower at the high watermark asks to join")
+            Issue.record("expected an ISR expansion for a follower at the high watermark")
             return
         }
         #expect(change.members.map(\.id) == [1, 2, 3])
@@ -165,17 +165,17 @@ struct LeaderHighWatermarkTests {
 
     @Test func `the leader proposes removing a lagging follower with a full disk immediately`() {
         var it = leader()
-        #expect(it.followerIsFull(3) == nil, "nobody knows yet what it lacks")
+        #expect(it.followerIsFull(3) == nil, "the follower's offset is still unknown")
         it.appended(upTo: 5)
         _ = fetch(&it, 2, from: 5)
         _ = fetch(&it, 3, from: 5)
-        #expect(it.followerIsFull(3) == nil, "it lacks nothing")
+        #expect(it.followerIsFull(3) == nil, "the follower is caught up")
         it.appended(upTo: 6)
         #expect(it.followerIsFull(3)?.members.map(\.id) == [1, 2])
-        #expect(it.followerIsFull(2) == nil, "one change after the other")
+        #expect(it.followerIsFull(2) == nil, "another ISR change is in flight")
         _ = it.stateChanged(state(partitionEpoch: 8, isr: [1, 2]), now: at(1))
-        #expect(it.followerIsFull(2) == nil, "no fewer than min.insync.replicas are left")
-        #expect(it.followerIsFull(3) == nil, "it is out already")
+        #expect(it.followerIsFull(2) == nil, "the ISR must not shrink below min.insync.replicas")
+        #expect(it.followerIsFull(3) == nil, "the follower has already left the ISR")
     }
 
     /// Builds a leader that has proposed removing replica 3, which has never fetched, from the ISR.
@@ -240,7 +240,7 @@ struct LeaderISRTests {
         #expect(early == .recorded(highWatermarkMoved: false, change: nil))
         let reached = it.followerFetched(3, brokerEpoch: 10, from: 9, isEligible: true, now: at(1))
         guard case .recorded(_, .some) = reached else {
-            Issue.record("the follower holds everything now")
+            Issue.record("expected an ISR expansion for the caught-up follower")
             return
         }
     }
@@ -371,7 +371,7 @@ struct FollowerReplicaTests {
         #expect(it.acknowledgedEnd == 7)
         #expect(it.highWatermark == 7)
         it.restarted(at: 100, acknowledgedEnd: 0)
-        #expect(it.acknowledgedEnd == 0, "where the log begins is not synced yet")
+        #expect(it.acknowledgedEnd == 0, "the new log start offset is not synced yet")
         it.acknowledged(upTo: 100)
         #expect(it.acknowledgedEnd == 100)
     }

@@ -27,7 +27,7 @@ struct BearerTests {
     ) throws(LoginRefusal) -> ServerExchange.Step {
         var exchange = ServerExchange(.oauthBearer, passwords: [:], tokens: rules, nonce: "")
         let knowledge = LoginKnowledge(
-            credential: { _ in preconditionFailure("no password is asked for") }, tokenKeys: keys,
+            credential: { _ in preconditionFailure("OAUTHBEARER must not look up a password") }, tokenKeys: keys,
             now: Timestamp(second * 1000))
         let message = "n,\(name),\u{1}auth=Bearer \(token)\u{1}traceId=1\u{1}\u{1}"
         let step = try exchange.received(SharedBytes(utf8: message), knowledge)
@@ -53,14 +53,14 @@ struct BearerTests {
         }
     }
 
-    @Test func `rejects a long run of combining marks before it compares them`() {
+    @Test func `the SASL server rejects a token with too many Unicode combining marks`() {
         let marks = String(repeating: "\u{301}", count: 2_000)
         let inMessage = LoginRefusal(cause: "the client's message has too many combining marks")
         #expect(throws: inMessage) { try answer(marks, rules) }
         let escaped = String(repeating: "\\u0301", count: 2_000)
         let header = SharedBytes(utf8: "{\"alg\":\"none\",\"\(escaped)\":1}").base64URL
         let inToken = LoginRefusal(
-            told: #"{"status":"invalid_token"}"#, cause: "the token is no JSON web token")
+            told: #"{"status":"invalid_token"}"#, cause: "the token is not a valid JWT")
         #expect(throws: inToken) { try answer("\(header).e30.", rules) }
     }
 
@@ -94,7 +94,7 @@ struct BearerTests {
                 "unsecuredLoginLifetimeSeconds": "60",
             ])
         guard case .token(let source) = credentials else {
-            Issue.record("a token is shown")
+            Issue.record("the credentials must contain a token")
             return
         }
         let token = source.text(at: Timestamp(1_500_000))

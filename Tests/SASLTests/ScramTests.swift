@@ -78,7 +78,7 @@ struct ScramTests {
         let knowledge = try pencil.knowledge
         var (client, server) = (client(password: "pen"), server())
         guard case .challenge(let challenge) = try server.received(client.opening, knowledge) else {
-            Issue.record("a client is challenged")
+            Issue.record("the server must send a challenge")
             return
         }
         let proof = try #require(try client.received(challenge))

@@ -104,7 +104,7 @@ struct AuthorizerTests {
         #expect(!may(.clusterAction, denial))
     }
 
-    @Test func `allowsSome reports whether a principal may write to at least one topic`() {
+    @Test func `the authorizer reports whether a principal may write to at least one topic`() {
         let one = authorizer([AccessRule(.allow, ann, .write, on: .topic, "t")])
         #expect(one.allowsSome(ann, from: here, to: .write, .topic))
         #expect(!one.allowsSome(bob, from: here, to: .write, .topic))

@@ -6,7 +6,7 @@ import Testing
 
 @testable import Security
 
-@Suite("ServerLogin")
+@Suite("SASL server authenticator")
 struct ServerLoginTests {
     private var login: ServerLogin
     private let start = Instant(nanoseconds: 1_000_000_000)
@@ -70,11 +70,11 @@ struct ServerLoginTests {
     @Test mutating func `an unknown SCRAM user gets only the generic invalid credentials error`() {
         #expect(handshake("SCRAM-SHA-256") == .none)
         guard case .challenge = say("n,,n=nobody,r=x") else {
-            Issue.record("who is unknown is challenged like all")
+            Issue.record("an unknown user must also receive a challenge")
             return
         }
         guard case .refused(let told, let cause) = say("c=biws,r=xn,p=AAAA") else {
-            Issue.record("a wrong proof is refused")
+            Issue.record("the server must reject a wrong proof")
             return
         }
         #expect(
@@ -125,7 +125,7 @@ struct ServerLoginTests {
         #expect(other.say("\0bob\0b") == .refused(told: changed, cause: changed))
         #expect(handshake("SCRAM-SHA-256", after: .seconds(12)) == .none)
         guard case .refused(let told, _) = say("n,,n=ann,r=x") else {
-            Issue.record("another mechanism is refused")
+            Issue.record("the server must reject a different mechanism")
             return
         }
         #expect(told.contains("not supported for re-authentication of mechanism 'PLAIN'"))

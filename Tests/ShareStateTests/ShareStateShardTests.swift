@@ -221,7 +221,7 @@ struct ShareStateLogTests {
         guard case .snapshot(let whole) = play.log[0].record.content,
             case .update(let change) = play.log[1].record.content
         else {
-            Issue.record("a snapshot stands first")
+            Issue.record("the first record must be a snapshot")
             return
         }
         #expect(whole.startOffset == 3 && whole.stateEpoch == 1 && whole.snapshotEpoch == 0)

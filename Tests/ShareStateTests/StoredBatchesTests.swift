@@ -70,7 +70,7 @@ struct StoredBatchesTests {
                     first: Offset(Int64(first)), last: Offset(Int64(last)),
                     deliveryState: progress.1, deliveryCount: progress.0)
             else {
-                Issue.record("these are offsets")
+                Issue.record("the offsets must form a valid range")
                 return
             }
             batches.add(batch)

@@ -12,7 +12,7 @@ struct AcknowledgementTests {
         play.fetch("a")
         #expect(play.say("a", 0, 9, .accept) == nil)
         #expect(play.runs == ["0-9:a→acknowledged×1"])
-        #expect(play.say("a", 0, 9, .accept) == "notAcquired", "it is being stored")
+        #expect(play.say("a", 0, 9, .accept) == "notAcquired", "the write is in flight")
         play.begin()
         #expect(play.place == 0...10)
         play.end()
@@ -64,7 +64,7 @@ struct AcknowledgementTests {
         play.say("a", 0, 9, .accept)
         play.begin()
         play.pass(.seconds(30))
-        #expect(play.runs == ["0-9:a→acknowledged×1"], "the lock holds while it is being stored")
+        #expect(play.runs == ["0-9:a→acknowledged×1"], "the lock holds during the write")
         play.end(isStored: false)
         #expect(play.runs == ["0-9:free×1"])
         #expect(play.fetch("b") == ["0-9×2"])
@@ -77,7 +77,7 @@ struct AcknowledgementTests {
         play.fetch("a")
         play.stores = false
         play.pass(.seconds(30))
-        #expect(play.place == 10...10, "delivered for the last time")
+        #expect(play.place == 10...10, "the delivery count limit is reached")
         #expect(play.say("a", 0, 9, .accept) == nil)
         play.begin()
         play.end(isStored: false)
@@ -126,7 +126,7 @@ struct AcknowledgementTests {
 
     @Test func `an acknowledgement is rejected for records that the member has not acquired`() {
         let play = SharePlay(log: [10, 20])
-        #expect(play.say("a", 0, 4, .accept) == "notAcquired", "nobody has any")
+        #expect(play.say("a", 0, 4, .accept) == "notAcquired", "no records are acquired")
         play.fetch("a", 10)
         #expect(play.say("b", 0, 4, .accept) == "notAcquired")
         #expect(play.say("a", 5, 12, .accept) == "unknownRecords")

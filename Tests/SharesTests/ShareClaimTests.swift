@@ -54,7 +54,7 @@ struct ShareClaimTests {
         #expect(play.fetch("a") == ["0-119×1"])
         #expect(!play.hasRecords)
         play.say("a", 100, 109, .release)
-        #expect(play.hasRecords, "what is free may be given out again")
+        #expect(play.hasRecords, "released records can be acquired again")
         #expect(play.fetch("b") == ["100-109×2"])
         play.say("a", 0, 99, .accept)
         #expect(play.fetch("b") == ["120-179×1"])
@@ -119,7 +119,7 @@ struct ShareClaimTests {
         #expect(play.fetch("a") == ["0-0×5"])
         #expect(play.fetch("b") == ["1-1×5"])
         play.pass(.seconds(30))
-        #expect(play.place == 2...8, "delivered for the last time")
+        #expect(play.place == 2...8, "the delivery count limit is reached")
     }
 
     @Test func `repeatedly failing records are not delivered together with other records`() {
@@ -143,7 +143,7 @@ struct ShareClaimTests {
         }
         #expect(play.fetch("a") == stride(from: 0, to: 16, by: 2).map { "\($0)-\($0)×4" })
         play.pass(.seconds(30))
-        #expect(play.fetch("a") == ["0-0×5"], "the last delivery is each one's own")
+        #expect(play.fetch("a") == ["0-0×5"], "a record is delivered alone on its last attempt")
         #expect(play.fetch("a") == ["2-2×5"])
     }
 

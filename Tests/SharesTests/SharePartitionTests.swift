@@ -15,7 +15,7 @@ struct SharePartitionTests {
         play.pass(.seconds(20))
         #expect(play.runs == ["0-9:free×1", "10-19:b×1"])
         #expect(play.partition.nextDeadline == Instant.zero + .seconds(40))
-        #expect(play.stored.batches.count == 10, "the count of deliveries outlives a leader")
+        #expect(play.stored.batches.count == 10, "delivery counts survive a leader change")
         play.pass(.seconds(10))
         #expect(play.partition.nextDeadline == nil)
     }
@@ -62,7 +62,7 @@ struct SharePartitionTests {
         #expect(play.place == 50...50)
         #expect(play.next == 50)
         play.partition.logStartMoved(to: 40)
-        #expect(play.place == 50...50, "a log does not begin earlier")
+        #expect(play.place == 50...50, "the start offset never moves back")
     }
 
     @Test func `persisted state beyond the end of a truncated log is ignored on load`() {

@@ -47,7 +47,7 @@ final class CheckerStage {
             do {
                 try systems[node - 1].createDirectory("/data/\(name)", withParents: true)
             } catch {
-                preconditionFailure("an empty disk takes directories: \(error)")
+                preconditionFailure("cannot create a directory on an empty disk: \(error)")
             }
         }
         for key in sizes.keys where key.hasPrefix("\(node) ") { sizes[key] = nil }
@@ -142,7 +142,7 @@ final class CheckerStage {
             try image.apply(.topic(topic))
             try image.apply(.partition(partition))
         } catch {
-            preconditionFailure("records in their order apply: \(error)")
+            preconditionFailure("cannot apply the metadata records: \(error)")
         }
         image.advance(
             to: MetadataPosition(

@@ -220,7 +220,7 @@ struct DamagePlayTests {
         #expect(leader.disk.flipBit(3, ofByte: batch.bytes.lowerBound + 30, in: batch.path))
         checker.noteDamage(of: stage.place, on: leader.id)
         let isLeft = time.pass(atMost: .seconds(40)) {
-            !stage.cluster.timeline.last(.max) { $0.contains("segmentNotRepaired") }.isEmpty
+            !stage.cluster.timeline.last(.max) { $0.contains("segmentRepairFailed") }.isEmpty
         }
         try #require(isLeft)
         for other in others { other.start() }
@@ -275,7 +275,7 @@ struct DamagePlayTests {
         }
         #expect(hasEnded)
         guard node.failure == nil else {
-            #expect(node.failure?.contains("damaged") == true)
+            #expect(node.failure?.contains("corrupt") == true)
             return
         }
         #expect(becomesEqual(metadataSegment, on: node, and: controller, in: stage))
@@ -285,7 +285,7 @@ struct DamagePlayTests {
         }
         #expect(hasAll)
         let told = stage.cluster.timeline.last(.max) { line in
-            line.contains("metadataForgotten") || line.contains("metadataIsWholeAgain")
+            line.contains("metadataLogDataLost") || line.contains("metadataLogRecovered")
         }
         #expect(told.count == 2)
         stage.finish()
@@ -311,7 +311,7 @@ struct DamagePlayTests {
         for _ in 1...2 {
             node.start()
             #expect(cluster.time.pass(atMost: .seconds(10)) { node.failure != nil })
-            #expect(node.failure?.contains("\(metadataSegment) is damaged from byte") == true)
+            #expect(node.failure?.contains("\(metadataSegment) is corrupt at byte") == true)
             #expect(node.disk.bytes(of: metadataSegment) == damaged)
         }
         let words = try #require(node.failure?.split(separator: " "))
@@ -343,7 +343,7 @@ struct DamagePlayTests {
         node.start()
         let hasFailed = stage.cluster.time.pass(atMost: .seconds(10)) { node.failure != nil }
         #expect(hasFailed)
-        #expect(node.failure?.contains("\(path) is damaged") == true)
+        #expect(node.failure?.contains("\(path) is corrupt") == true)
         #expect(stage.acknowledgesMore(within: .seconds(5)))
         // Apply the remedy that the error message recommends.
         node.replaceDisk()

@@ -59,20 +59,20 @@ struct DiskTests {
     }
 
     @Test func `a disk that ignores fsync reports success but makes nothing durable`() throws {
-        let file = try write("told")
+        let file = try write("unsynced")
         disk.liesAboutSyncs = true
         try file.sync()
-        #expect(disk.bytes(of: path)?.utf8 == "told")
+        #expect(disk.bytes(of: path)?.utf8 == "unsynced")
         #expect(disk.durableBytes(of: path) == .empty)
     }
 
     @Test func `the next real fsync persists data that an ignored fsync did not`() throws {
-        let file = try write("told")
+        let file = try write("unsynced")
         disk.liesAboutSyncs = true
         try file.sync()
         disk.liesAboutSyncs = false
         try file.sync()
-        #expect(disk.durableBytes(of: path)?.utf8 == "told")
+        #expect(disk.durableBytes(of: path)?.utf8 == "unsynced")
     }
 
     @Test func `flipping a bit changes both the visible and the durable content of a file`() throws

@@ -193,7 +193,7 @@ struct LeadershipPlayTests {
     }
 
     /// A flush overdue by `log.flush.stall.ms`, 5 s, fences the broker until the flush completes.
-    @Test func `moves a leader whose disk hangs for ten seconds`() throws {
+    @Test func `leadership moves away from a broker whose disk hangs for ten seconds`() throws {
         let stage = Stage(241, .separate(controllers: 3, brokers: 3))
         let leader = try stage.leader()
         leader.disk.stall(for: .seconds(10))

@@ -65,7 +65,7 @@ struct LeaseTests {
     ) {
         let (cluster, workload) = begin(seed)
         guard let old = cluster.controller else {
-            Issue.record("a cluster that serves has a controller")
+            Issue.record("the cluster has no active controller")
             return
         }
         let victim = victim(cluster)

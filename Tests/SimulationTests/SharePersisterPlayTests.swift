@@ -172,11 +172,11 @@ struct SharePersisterPlayTests {
         let (stage, _, topic) = try begin(291)
         let key = PartitionKey(TopicID(topic), 0)
         let former = try stage.leader()
-        #expect(given(by: former, of: key, stage) == 0, "it does not know yet where the group is")
+        #expect(given(by: former, of: key, stage) == 0, "the share state is not loaded yet")
         stage.cluster.time.pass(.seconds(2))
         #expect(given(by: former, of: key, stage) == 1)
         stage.isolate(former)
-        #expect(given(by: former, of: key, stage) == 1, "it leads as long as its lease holds")
+        #expect(given(by: former, of: key, stage) == 1, "the leader's lease is still valid")
         let isReplaced = stage.cluster.time.pass(atMost: .seconds(20)) {
             stage.state(of: stage.place)?.leader != former.id
         }
@@ -249,7 +249,7 @@ struct SharePersisterPlayTests {
                 "share.coordinator.cold.partition.snapshot.interval.ms=20",
             ])
         var chance = PRNG(seed: seed)
-        var asked: [(part: Write.PartitionData, answer: Asked<WriteShareGroupStateResponse>)] = []
+        var asked: [(part: Write.PartitionData, response: Asked<WriteShareGroupStateResponse>)] = []
         for round in 0..<400 as Range<Int64> {
             if chance.next() % 40 == 0 {
                 // Fail only one broker at a time, because `min.insync.replicas` is 2.

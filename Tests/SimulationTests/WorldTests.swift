@@ -220,7 +220,7 @@ struct WorldTests {
             node.disk.paths.contains { $0.hasPrefix(moved) }
         }
         #expect(isMoved)
-        #expect(!stage.cluster.timeline.last(.max) { $0.contains("replicaMoveWaits") }.isEmpty)
+        #expect(!stage.cluster.timeline.last(.max) { $0.contains("replicaMoveAwaitsRepair") }.isEmpty)
         #expect(stage.cluster.timeline.last(.max) { $0.contains("logDirectoryFailed") }.isEmpty)
         stage.finish()
     }

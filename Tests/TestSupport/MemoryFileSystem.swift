@@ -181,7 +181,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
         guard let directory = directories[Self.parent(from)],
             let node = directory.entries[Self.name(from)]
         else { throw fail(.notFound, "rename", from) }
-        precondition(Self.parent(from) == Self.parent(to), "files stay in their directory")
+        precondition(Self.parent(from) == Self.parent(to), "files cannot be renamed across directories")
         try takeStep("rename", from)
         directory.change(
             NameChange(node: node, removed: Self.name(from), added: Self.name(to)))
@@ -220,7 +220,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
     public func volume(of path: String) throws(FileError) -> UInt64 { volumes[path] ?? 0 }
 
     public func makeFlusher(for directory: String) -> any Flusher {
-        fatalError("the tests sync by themselves")
+        fatalError("MemoryFileSystem has no flusher; tests must sync directly")
     }
 
     // MARK: For tests

@@ -73,7 +73,9 @@ struct ArgumentsTests {
     }
 
     @Test func `the error for a removed option names its replacement`() {
-        #expect(refusal("--zookeeper h:2181") == "--zookeeper is gone: use --bootstrap-server")
+        #expect(
+            refusal("--zookeeper h:2181")
+                == "--zookeeper was removed. Use --bootstrap-server instead.")
     }
 
     @Test func `a deprecated option name is accepted and reported with its new name`() throws {

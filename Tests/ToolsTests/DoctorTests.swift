@@ -29,7 +29,7 @@ struct DoctorTests {
             observers: [], endpoints: [:])
     }
 
-    /// Returns the facts of a healthy three-broker cluster with one single-partition topic, modified by `change`.
+    /// Returns a snapshot of a healthy three-broker cluster with one single-partition topic, modified by `change`.
     static func facts(_ change: (inout ClusterFacts) -> Void = { _ in }) -> ClusterFacts {
         var facts = ClusterFacts(
             cluster: ClusterDescription(
@@ -159,19 +159,19 @@ struct DoctorTests {
         }
         #expect(failed.count == 1 && failed[0].contains("has failed"))
         let behind = causes { $0.topics = [Self.topic(isr: [1, 2])] }
-        #expect(behind.count == 1 && behind[0].contains("does not keep up"))
+        #expect(behind.count == 1 && behind[0].contains("lags behind"))
         let arriving = causes {
             $0.topics = [Self.topic(isr: [1, 2])]
             $0.arriving = [TopicPartition("t", 0): [3]]
         }
-        #expect(arriving == [], "a move under way is no sickness")
+        #expect(arriving == [], "a replica that a reassignment is adding may lag")
         let stuck = causes {
             $0.arriving = [TopicPartition("t", 0): [3]]
             $0.cluster = ClusterDescription(
                 clusterID: "c", controllerID: 1,
                 nodes: [Self.node(1), Self.node(2), Self.node(3, isFenced: true)])
         }
-        #expect(stuck == fenced, "it does not end while the new broker is away")
+        #expect(stuck == fenced, "a reassignment to a fenced broker is reported")
     }
 
     @Test func `doctor reports an error for a partition below min.insync.replicas`() {
@@ -195,7 +195,7 @@ struct DoctorTests {
                 nodes: [Self.node(1), Self.node(2), Self.node(3, isFenced: true)])
             facts.numbers = [.init(broker: 1, settings: ["default.replication.factor": 3])]
         }
-        #expect(checks(away) == ["error fenced-broker"], "who is away comes back")
+        #expect(checks(away) == ["error fenced-broker"], "a fenced broker counts toward the replication factor")
         #expect(
             checks(Self.facts { $0.topics = [Self.topic(minInSync: 3)] })
                 == ["warning min-insync-replicas"])

@@ -46,7 +46,7 @@ struct InputTests {
     @Test func `a line without a key separator is rejected with its line number`() {
         do {
             _ = try records("a\tb\nnokey\n") { $0.parsesKey = true }
-            Issue.record("a line without a key must be refused")
+            Issue.record("a line without a key must be rejected")
         } catch ToolFailure.failed(let reason) {
             #expect(reason == "No key separator found on line number 2: 'nokey'")
         } catch {

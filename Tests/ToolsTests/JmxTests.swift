@@ -233,14 +233,14 @@ struct BeanReportTests {
         #expect(try body("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nabc") == "abc")
         #expect(try body("HTTP/1.0 200 OK\r\n\r\n") == "")
         for (text, reason) in [
-            ("", "the answer ends early"), ("HTTP/1.1 200 OK\r\n", "the answer ends early"),
-            ("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nabc", "the answer ends early"),
-            ("HTTP/1.1 404 Not Found\r\n\r\n", "the answer is '404 Not Found'"),
-            ("hello\r\n\r\n", "the answer is not HTTP"),
+            ("", "the response is truncated"), ("HTTP/1.1 200 OK\r\n", "the response is truncated"),
+            ("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nabc", "the response is truncated"),
+            ("HTTP/1.1 404 Not Found\r\n\r\n", "the HTTP status is '404 Not Found'"),
+            ("hello\r\n\r\n", "the response is not HTTP"),
         ] {
             do {
                 _ = try body(text)
-                Issue.record("\(text) is taken")
+                Issue.record("\(text) was accepted")
             } catch {
                 #expect(error.reason == reason)
             }

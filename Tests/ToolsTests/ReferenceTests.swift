@@ -46,7 +46,7 @@ struct ReferenceTests {
         let text = ManualPage.text(page)
         #expect(text.hasPrefix(".TH MARTLET\\-FLY 1 "))
         #expect(text.contains(".TP\n.B \\-s, \\-\\-speed <km/h>\nRequired. How fast.\n"))
-        #expect(text.contains("Older names: \\-\\-pace.\n"))
+        #expect(text.contains("Deprecated names: \\-\\-pace.\n"))
         #expect(!text.contains("zookeeper"))
         #expect(ManualPage.escaped(".a\\b") == "\\&.a\\eb")
         #expect(ManualPage.overview([page]).contains(".BR martlet\\-fly (1)\nFly away.\n"))

@@ -40,7 +40,7 @@ struct StorageFormatTests {
         var cursor = try found[1].records()
         let first = try #require(try cursor.next()?.value)
         guard case .featureLevel(let record) = try MetadataRecord(framed: first) else {
-            Issue.record("a level must come first")
+            Issue.record("the first record must be a feature level")
             return
         }
         #expect(record.name == "metadata.version")

@@ -62,7 +62,7 @@ struct ReplicaComparisonTests {
         #expect(it.add([batch(0...3), batch(4...8)], of: 1, upTo: 9) == nil)
         let found = it.add([batch(4...8)], of: 2, upTo: 9)
         #expect(found?.offset == 0)
-        #expect(found?.sentence.hasPrefix("replica 2 lacks what replica 1 has") == true)
+        #expect(found?.sentence.hasPrefix("replica 2 lacks data that replica 1 has") == true)
     }
 
     @Test func `the comparison ignores offsets beyond the range that all replicas have`() {
@@ -112,7 +112,7 @@ struct VerifyLineTests {
         #expect(Progress.bar(0, of: 0).contains(".#") == false)
         #expect(
             Progress.line(5, of: 20, "partitions", after: .seconds(10))
-                == "5 of 20 partitions, 0.5 a second, 30 s left")
+                == "5 of 20 partitions, 0.5 per second, 30 s left")
         #expect(Progress.line(0, of: 20, "partitions", after: .zero) == "0 of 20 partitions")
     }
 }

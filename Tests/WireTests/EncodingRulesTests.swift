@@ -45,7 +45,7 @@ struct EncodingRulesTests {
         }
     }
 
-    @Test func `truncates an error message that exceeds the string limit`() throws {
+    @Test func `encoding truncates an error message that exceeds the string limit`() throws {
         let message = "x" + String(repeating: "é", count: 20_000)
         var reader = ByteReader(
             SharedBytes(try bytes(FindCoordinatorResponse(errorMessage: message), 3)))
@@ -53,7 +53,7 @@ struct EncodingRulesTests {
         #expect(decoded.errorMessage == "x" + String(repeating: "é", count: 16_383))
     }
 
-    @Test func `is never given a decoded string that it cannot encode`() throws {
+    @Test func `every decoded string can be encoded again`() throws {
         func decode(invalidBytes count: Int) throws -> String? {
             var writer = ByteWriter()
             writer.int16(Int16(count))

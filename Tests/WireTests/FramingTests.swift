@@ -26,7 +26,7 @@ struct FramingTests {
             ])
     }
 
-    @Test func `of a request has a limited number of tagged fields in its header`() throws {
+    @Test func `a request header has a limited number of tagged fields`() throws {
         func header(tags: Int) throws -> RequestHeader {
             var writer = ByteWriter()
             writer.int16(ApiKey.fetch.rawValue)

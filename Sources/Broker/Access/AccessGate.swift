@@ -127,7 +127,7 @@ extension RequestScope {
                 return nil
             }
             guard let gate = AccessGate.all[api] else {
-                preconditionFailure("\(api) has no gate")
+                preconditionFailure("\(api) has no authorization gate.")
             }
             return try gate.pass(self, access)
         }

@@ -20,7 +20,7 @@ extension AccessGate {
             records, groups, transactions, shareGroups, shareState, streamsGroups, topics, cluster,
             nodes,
         ] {
-            all.merge(some) { _, _ in preconditionFailure("an API has one gate") }
+            all.merge(some) { _, _ in preconditionFailure("An API has more than one gate.") }
         }
         return all
     }()

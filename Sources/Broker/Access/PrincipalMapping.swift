@@ -50,7 +50,7 @@ struct PrincipalMapping: Sendable {
         SettingProblem(
             setting, value: text,
             allowed:
-                "DEFAULT or RULE:pattern/replacement/, with L or U behind it, and commas between"
+                "a comma-separated list of DEFAULT or RULE:pattern/replacement/[L|U]"
                 + reason)
     }
 

@@ -24,7 +24,7 @@ final class CleaningMemory: Sendable {
     func giveBack(_ share: Int) {
         taken.withLock { taken in
             taken -= share
-            precondition(taken >= 0, "a share is given back once")
+            precondition(taken >= 0, "cleaner memory was released twice")
         }
     }
 }

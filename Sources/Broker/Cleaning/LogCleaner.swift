@@ -163,7 +163,7 @@ final class LogCleaner {
             guard adopt(group, run) else { return }
             goOn(run, after: bytes)
         case .success(.done(let outcome)): finish(run, outcome)
-        case .success(.wants): preconditionFailure("a compaction wants nothing of other replicas")
+        case .success(.wants): preconditionFailure("compaction never fetches from replicas")
         case .success(.closed): end(run)
         case .failure(let error):
             let isCurrent = run.isCurrent
@@ -247,7 +247,7 @@ final class LogCleaner {
                 try job.discard()
             } catch {
                 // The next startup deletes the leftover files.
-                log.warn("compactionNotRemoved", ["directory": path, "cause": error])
+                log.warn("compactionCleanupFailed", ["directory": path, "cause": error])
             }
         }
     }
@@ -259,12 +259,12 @@ final class LogCleaner {
         case .file where error.isNoSpace:
             // The partial output is deleted. The compaction is retried when there is free space.
             shard.node.log.write(
-                .warn, "logNotCompacted", peer: partition.name.description, ["cause": error])
+                .warn, "logCompactionFailed", peer: partition.name.description, ["cause": error])
         case .file: partition.storageFailed(error)
         default:
             uncleanable[partition.key] = partition.directory.id
             shard.node.log.error(
-                "logNotCompacted", ["partition": partition.name, "cause": error])
+                "logCompactionFailed", ["partition": partition.name, "cause": error])
             if let place, error.isDamage {
                 shard.damageRead(in: partition.key, place..<place.next)
             }

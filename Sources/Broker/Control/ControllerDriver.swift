@@ -83,7 +83,7 @@ extension ControllerDriver {
             // Crash, because the controller's state would otherwise diverge from the log.
             log.error(
                 "metadataReplayFailed", ["offset": position.lastOffset.rawValue, "cause": error])
-            preconditionFailure("metadata at \(position.lastOffset.rawValue): \(error)")
+            preconditionFailure("metadata replay failed at \(position.lastOffset.rawValue): \(error)")
         }
         metrics.committed(records, controller)
         for answer in parked.committed(through: position.lastOffset) { answer(nil) }
@@ -140,7 +140,7 @@ extension ControllerDriver {
     }
 
     static let notController = ControllerError(
-        .notController, "The active controller is another one")
+        .notController, "This node is not the active controller.")
 
     /// Validates the records, appends them to the log and applies them to the controller's uncommitted state.
     ///
@@ -167,7 +167,7 @@ extension ControllerDriver {
         do throws(ControllerError) {
             return try controller.check(list)
         } catch {
-            log.error("decisionRefused", ["records": list.count, "cause": error.message ?? ""])
+            log.error("recordValidationFailed", ["records": list.count, "cause": error.message ?? ""])
             metrics.decisionRefused()
             wrongDecision = error
             throw error
@@ -305,7 +305,7 @@ extension ControllerDriver {
         parkedTimer = nil
         for answer in parked.expired(at: loop.now) {
             metrics.operationTimedOut()
-            answer(ControllerError(.requestTimedOut, "The quorum has not committed it in time"))
+            answer(ControllerError(.requestTimedOut, "The quorum did not commit the change in time."))
         }
         if let next = parked.nextDeadline { scheduleExpiry(at: next) }
     }
@@ -364,7 +364,7 @@ extension ControllerDriver {
         case .nothing, .noOp: break
         case .fenced(let broker):
             metrics.heartbeatTimedOut()
-            log.warn("brokerFenced", ["broker": broker.rawValue, "cause": "silence"])
+            log.warn("brokerFenced", ["broker": broker.rawValue, "cause": "heartbeat timeout"])
         case .balanced(let elections): log.info("leadersBalanced", ["elections": elections])
         case .electedUncleanly(let elections):
             log.warn("uncleanElections", ["elections": elections])

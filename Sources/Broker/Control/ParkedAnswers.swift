@@ -28,7 +28,7 @@ struct ParkedAnswers {
     mutating func park(
         until offset: Offset, deadline: Instant, _ answer: @escaping (ControllerError?) -> Void
     ) {
-        precondition(entries.last.map { $0.offset <= offset } ?? true, "offsets only grow")
+        precondition(entries.last.map { $0.offset <= offset } ?? true, "offsets must not decrease")
         entries.append(Entry(offset: offset, deadline: deadline, answer: answer))
     }
 

@@ -173,7 +173,7 @@ final class CoordinatorLog {
         _ records: [Change], by producer: OffsetProducer?,
         encode: (Change) throws(EncodeError) -> (key: SharedBytes, value: SharedBytes?)
     ) -> Result<Offset, CoordinatorError> {
-        precondition(!records.isEmpty, "a write has records")
+        precondition(!records.isEmpty, "a write must contain records")
         guard isCurrent else { return .failure(CoordinatorError(.notCoordinator)) }
         var options = RecordBatchBuilder.Options()
         if let producer {
@@ -203,7 +203,7 @@ final class CoordinatorLog {
         do throws(CompressionError) {
             batch = try builder.finish()
         } catch {
-            preconditionFailure("nothing was packed")
+            preconditionFailure("an uncompressed batch cannot fail to compress")
         }
         let part = ProducePart(
             index: 0, key: partition.key, records: batch, isCoordinators: true)

@@ -98,7 +98,7 @@ extension GroupCoordinator {
     ) {
         for failure in failures {
             shard.node.log.warn(
-                "patternNotMatched",
+                "patternMatchingFailed",
                 ["group": group, "pattern": failure.pattern, "cause": "\(failure.error)"])
         }
         handle { mind, now, time in

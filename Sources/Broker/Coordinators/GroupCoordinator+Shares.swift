@@ -34,7 +34,7 @@ extension GroupCoordinator {
         }
         if let (key, error) = failures.min(by: { $0.value.rawValue < $1.value.rawValue }) {
             shard.node.log.write(
-                .warn, "shareStateNotChanged", peer: "\(self.key.partition)",
+                .warn, "shareStateChangeFailed", peer: "\(self.key.partition)",
                 ["group": task.group, "partition": "\(key)", "cause": error.name])
         }
         let failed = failures

@@ -55,7 +55,7 @@ final class GroupCoordinator: Coordinator {
             }
         } failed: { [shard, key] error in
             shard.node.log.error(
-                "groupsNotLoaded", ["partition": key.partition, "cause": "\(error)"])
+                "groupLoadFailed", ["partition": key.partition, "cause": "\(error)"])
         } serve: { [weak self] bytes, took in
             self?.serve(bytes, took)
         }
@@ -132,7 +132,7 @@ final class GroupCoordinator: Coordinator {
 
     func targetRefused(_ task: TargetTask) {
         shard.node.log.write(
-            .warn, "groupTargetRefused", peer: "\(key.partition)", ["group": task.group])
+            .warn, "assignmentTaskRejected", peer: "\(key.partition)", ["group": task.group])
         mind.targetRefused(task)
     }
 
@@ -164,7 +164,7 @@ final class GroupCoordinator: Coordinator {
         _ records: [GroupRecord], by producer: OffsetProducer?, _ then: GroupWrite
     ) {
         guard !records.isEmpty else {
-            preconditionFailure("a write has records")
+            preconditionFailure("a write must contain records")
         }
         switch append(records, by: producer) {
         case .success(let required):
@@ -174,7 +174,7 @@ final class GroupCoordinator: Coordinator {
             desk.commits.wait(for: required) { [weak self] error in self?.settled(then, error) }
         case .failure(let error):
             shard.node.log.write(
-                .warn, "groupNotWritten", peer: "\(key.partition)",
+                .warn, "groupWriteFailed", peer: "\(key.partition)",
                 ["group": records[0].groupID, "cause": error.code.name])
             settled(then, error.code)
         }

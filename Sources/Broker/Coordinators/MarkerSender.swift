@@ -191,7 +191,7 @@ final class MarkerSender {
         // Warn only after enough attempts for a normal leader election to have finished.
         if most >= Self.missingMax {
             shard.node.log.write(
-                .warn, "markersNotWritten", peer: first.partition.topic.text,
+                .warn, "markerWriteFailed", peer: first.partition.topic.text,
                 [
                     "id": first.errand.order.id, "partition": first.partition,
                     "markers": markers.count, "cause": cause.name,

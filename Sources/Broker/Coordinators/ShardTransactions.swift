@@ -60,12 +60,12 @@ final class ShardTransactions {
 
     // MARK: Routing to a coordinator
 
-    /// Asks the local or remote transaction coordinator to add one partition to a transaction. If `isQuestion` is true,
+    /// Adds one partition to a transaction on its local or remote coordinator. If `isQuestion` is true,
     /// the coordinator only verifies that the partition was added (KIP-890).
     func enlist(
         _ request: EnlistRequest, isQuestion: Bool, _ done: @escaping (ErrorCode) -> Void
     ) {
-        precondition(request.partitions.count == 1, "a leader asks for its own partition")
+        precondition(request.partitions.count == 1, "a leader verifies one partition at a time")
         guard let place = shard.image.place(of: request.id, in: InternalTopics.transactions),
             let leader = shard.image.partition(place)?.leader
         else {
@@ -109,7 +109,7 @@ extension Shard {
                 case .partitions(let codes): done(codes)
                 case .error(let code): all(code)
                 case .producer, .needsProducerID:
-                    preconditionFailure("who enlists partitions is answered by codes")
+                    preconditionFailure("AddPartitionsToTxn must return error codes")
                 }
             } _: { mind, ticket, time in
                 isQuestion

@@ -163,7 +163,7 @@ private final class ShareErrand<Request: ShareStateRequest> {
     }
 
     func take(_ index: Int, _ result: Request.Result) {
-        precondition(results[index] == nil, "what is known is not asked again")
+        precondition(results[index] == nil, "a partition received two results")
         results[index] = result
         missing -= 1
         if missing == 0 { finish() }

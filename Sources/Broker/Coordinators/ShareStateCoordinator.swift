@@ -43,7 +43,7 @@ final class ShareStateCoordinator: Coordinator {
             self?.mind.load(read, at: record.offset)
         } failed: { [shard, key] error in
             shard.node.log.error(
-                "shareStateNotLoaded", ["partition": key.partition, "cause": "\(error)"])
+                "shareStateLoadFailed", ["partition": key.partition, "cause": "\(error)"])
         } serve: { [weak self] bytes, took in
             self?.serve(bytes, took)
         }
@@ -133,7 +133,7 @@ final class ShareStateCoordinator: Coordinator {
             }
         case .failure(let error):
             shard.node.log.write(
-                .warn, "shareStateNotWritten", peer: "\(key.partition)",
+                .warn, "shareStateWriteFailed", peer: "\(key.partition)",
                 ["key": changes[0].key, "cause": error.code.name])
             if let answer { desk.answer(answer.ticket, answer.reply, unless: error.code) }
         }

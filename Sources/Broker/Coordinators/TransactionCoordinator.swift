@@ -52,7 +52,7 @@ final class TransactionCoordinator: Coordinator {
             self?.mind.load(read)
         } failed: { [shard, key] error in
             shard.node.log.error(
-                "transactionsNotLoaded", ["partition": key.partition, "cause": "\(error)"])
+                "transactionLoadFailed", ["partition": key.partition, "cause": "\(error)"])
         } serve: { [weak self] bytes, took in
             self?.serve(bytes, took)
         }
@@ -208,7 +208,7 @@ final class TransactionCoordinator: Coordinator {
             }
         case .failure(let error):
             shard.node.log.write(
-                .warn, "transactionNotWritten", peer: "\(key.partition)",
+                .warn, "transactionWriteFailed", peer: "\(key.partition)",
                 ["id": changes[0].id, "cause": error.code.name])
             mind.failed(changes, now: shard.loop.now)
             if let answer { desk.answer(answer.ticket, answer.reply, unless: error.code) }

@@ -132,7 +132,7 @@ final class FetchOperation: ParkedFetch {
 
     private func gathered(_ results: [(Int, FetchAnswer)]) {
         guard case .reading(let missing) = phase else {
-            preconditionFailure("answers belong to a round of reading")
+            preconditionFailure("read results arrived outside the reading phase")
         }
         for (index, answer) in results { plan?.answers[index] = answer }
         phase = .reading(missing: missing - 1)
@@ -160,7 +160,7 @@ final class FetchOperation: ParkedFetch {
 
     /// Reads again once the acknowledged records are visible.
     private func awaitAcknowledgedWrites() {
-        guard let plan else { preconditionFailure("a fetch reads before it waits") }
+        guard let plan else { preconditionFailure("a fetch must read before it waits") }
         let parts = plan.partsByShard.flatMap(\.parts).filter {
             plan.answers[$0.index].lacksAcknowledged
         }
@@ -186,7 +186,7 @@ final class FetchOperation: ParkedFetch {
 
     /// True if the results read so far are enough to send the response.
     private var isEnough: Bool {
-        guard let plan else { preconditionFailure("a fetch reads before it decides") }
+        guard let plan else { preconditionFailure("a fetch must read before it completes") }
         // A fetch without partitions has nothing to wait for.
         return plan.answers.isEmpty && !plan.mayGrow
             || plan.answers.contains { $0.isUrgent || $0.isFull }
@@ -201,7 +201,7 @@ final class FetchOperation: ParkedFetch {
         let me = LoopBound(self, on: home.loop)
         let round = self.round
         let reader = terms.reader
-        guard let plan else { preconditionFailure("a fetch reads before it waits") }
+        guard let plan else { preconditionFailure("a fetch must read before it waits") }
         let seen = plan.answers
         if terms.minBytes > 1 {
             let memory = seen.reduce(0) {

@@ -3,7 +3,7 @@ internal import Model
 /// An incremental fetch session (KIP-227), like Kafka's `FetchSession`. It caches the client's partitions so that
 /// requests and responses carry only changes.
 ///
-/// A partition is either active (`awake`) and read by every fetch, or idle (`rest`) and skipped until its
+/// A partition is either active and read by every fetch, or idle and skipped until its
 /// `SessionWatch` fires. A partition becomes idle only between fetches. When it wakes, it can therefore join every
 /// fetch in flight without appearing twice in any of them.
 final class FetchSession {
@@ -121,8 +121,8 @@ final class FetchSession {
     func watch(at position: Int) -> SessionWatch? { watches[position] }
 
     func rest(_ position: Int, behind watch: SessionWatch) {
-        precondition(underWay.isEmpty, "a partition begins to rest between fetches")
-        precondition(watches[position] == nil, "a partition rests behind one watch")
+        precondition(underWay.isEmpty, "a partition may become idle only between fetches")
+        precondition(watches[position] == nil, "an idle partition must have only one watch")
         watches[position] = watch
         awake.remove(position)
     }

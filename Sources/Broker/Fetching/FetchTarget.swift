@@ -94,7 +94,7 @@ struct FetchAnswer: Sendable {
     var currentLeader: Leader?
     /// The replica that the consumer should fetch from next. If set, the result has no records.
     var preferredReplica: BrokerID?
-    /// True if the result carries a newer high watermark that the follower asked to receive immediately.
+    /// True if the result carries a newer high watermark that the follower must receive immediately.
     var tellsHighWatermark = false
     /// Nil if the response has no such list, as with `read_uncommitted`.
     var abortedTransactions: [Aborted]?

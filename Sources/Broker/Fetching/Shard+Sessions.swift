@@ -135,7 +135,7 @@ extension Shard {
         for (answer, position) in zip(answers, use.positions) {
             let known = session.watch(at: position)
             assert(
-                answer.records.isEmpty || known?.isDead != false, "records wake what rests")
+                answer.records.isEmpty || known?.isDead != false, "new records must wake an idle partition")
             guard let settled = answer.settled else {
                 session.wake(position)
                 continue

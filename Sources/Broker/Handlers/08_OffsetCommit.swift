@@ -115,7 +115,7 @@ struct OffsetCodes {
         case .offsets(let codes): (each, all, message) = (codes, .none, nil)
         case .error(let error, let text): (each, all, message) = ([], error, text)
         case .joined, .synced, .left, .heartbeat, .streams:
-            preconditionFailure("offsets are answered as such")
+            preconditionFailure("Unexpected coordinator reply to an offset operation.")
         }
     }
 

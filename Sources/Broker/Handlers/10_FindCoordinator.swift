@@ -95,8 +95,8 @@ enum FindCoordinatorHandler {
             found.errorCode = .invalidRequest
             found.errorMessage =
                 topic == nil
-                ? "this version has no such type of keys"
-                : "a share partition is named group:topicId:partition"
+                ? "This request version does not support the key type."
+                : "A share partition key must have the form group:topicId:partition."
             return found
         }
         guard let leader = leader(of: key, in: topic, shard),
@@ -107,7 +107,9 @@ enum FindCoordinatorHandler {
         }
         guard leader != shard.nodeID || shard.node.lease.isRenewing(at: shard.loop.now) else {
             found.errorCode = .coordinatorNotAvailable
-            found.errorMessage = "this broker has lost the controllers, and may have been replaced"
+            found.errorMessage =
+                "This broker has lost contact with the controller and may no longer be the "
+                + "coordinator."
             return found
         }
         found.nodeID = leader.rawValue

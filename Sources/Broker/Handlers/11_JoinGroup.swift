@@ -54,7 +54,7 @@ enum JoinGroupHandler {
         case .error(let error, _):
             response.errorCode = error
         case .synced, .left, .offsets, .heartbeat, .streams:
-            preconditionFailure("a join is answered as one")
+            preconditionFailure("Unexpected coordinator reply to JoinGroup.")
         }
         return response
     }

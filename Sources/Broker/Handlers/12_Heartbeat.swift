@@ -32,7 +32,7 @@ enum HeartbeatHandler {
 
     private static func response(_ reply: GroupReply) -> HeartbeatResponse {
         guard case .error(let error, _) = reply else {
-            preconditionFailure("a heartbeat is answered by a code")
+            preconditionFailure("Unexpected coordinator reply to Heartbeat.")
         }
         var response = HeartbeatResponse()
         response.errorCode = error

@@ -49,7 +49,7 @@ enum LeaveGroupHandler {
                 return shown
             }
         case .joined, .synced, .offsets, .heartbeat, .streams:
-            preconditionFailure("leaving is answered as such")
+            preconditionFailure("Unexpected coordinator reply to LeaveGroup.")
         }
         return response
     }

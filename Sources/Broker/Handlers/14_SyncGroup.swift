@@ -51,7 +51,7 @@ enum SyncGroupHandler {
             response.protocolName = synced.protocolName
             response.assignment = synced.assignment
         case .joined, .left, .offsets, .heartbeat, .streams:
-            preconditionFailure("a sync is answered as one")
+            preconditionFailure("Unexpected coordinator reply to SyncGroup.")
         }
         return response
     }

@@ -45,8 +45,8 @@ enum DeleteTopicsHandler {
                 if selector(state) == nil {
                     response.responses.append(
                         refused(
-                            state, ControllerError(.invalidRequest, "Name either a topic or an id.")
-                        ))
+                            state,
+                            ControllerError(.invalidRequest, "Specify either a name or an ID.")))
                 } else if let result = results?.next() {
                     response.responses.append(shown(result))
                 } else {

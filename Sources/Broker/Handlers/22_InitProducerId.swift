@@ -65,7 +65,7 @@ extension InitProducerIdResponse {
             producerID = id.rawValue
             producerEpoch = epoch
         case .needsProducerID, .partitions:
-            preconditionFailure("who begins is told who it is")
+            preconditionFailure("Unexpected coordinator reply to InitProducerId.")
         }
     }
 }

@@ -27,7 +27,7 @@ enum EndTxnHandler {
                 response.producerID = id.rawValue
                 response.producerEpoch = epoch
             case .needsProducerID, .partitions:
-                preconditionFailure("who ends a transaction is told who it is")
+                preconditionFailure("Unexpected coordinator reply to EndTxn.")
             }
             exchange.respond(response)
         }

@@ -47,7 +47,8 @@ enum DescribeAclsHandler {
 
 extension AccessFilter {
     static let noAuthorizer = "No Authorizer is configured."
-    static let unknownNumber = "The filter names something that is not known."
+    static let unknownNumber =
+        "The resource type, pattern type, operation or permission type is unknown."
 
     /// Returns nil if the resource type, pattern type, operation or permission code is unknown.
     private init?(

@@ -90,8 +90,8 @@ enum DescribeConfigsHandler {
         case .broker, .brokerLogger:
             result.errorCode = .invalidRequest
             result.errorMessage =
-                "broker \(view.nodeID.rawValue) was asked for the configs of broker "
-                + resource.resourceName.text
+                "Broker \(view.nodeID.rawValue) cannot describe the configs of broker "
+                + "\(resource.resourceName.text). Send the request to that broker."
             return result
         case .group:
             guard !resource.resourceName.isEmpty else {
@@ -111,7 +111,7 @@ enum DescribeConfigsHandler {
             }
         default:
             result.errorCode = .invalidRequest
-            result.errorMessage = "resource type \(resource.resourceType) is not served"
+            result.errorMessage = "Resource type \(resource.resourceType) is not supported."
             return result
         }
         result.configs = cache.configs(of: resource, in: view.image) {

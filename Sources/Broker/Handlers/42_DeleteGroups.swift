@@ -14,7 +14,7 @@ enum DeleteGroupsHandler {
         } ask: { coordinator, index, reply in
             coordinator.handle(groups[index]) { answer in
                 guard case .error(let error, _) = answer else {
-                    preconditionFailure("a deletion is answered by a code")
+                    preconditionFailure("Unexpected coordinator reply to DeleteGroups.")
                 }
                 reply(error)
             } _: { mind, ticket, now, time in

@@ -21,7 +21,7 @@ enum IncrementalAlterConfigsHandler {
             for (resource, alteration) in zip(request.resources, read) {
                 let error: ControllerError?
                 if alteration == nil {
-                    error = ControllerError(.invalidRequest, "Unknown operation on a config.")
+                    error = ControllerError(.invalidRequest, "The config operation is unknown.")
                 } else if let refusal = outcome.refusal {
                     error = refusal
                 } else {

@@ -84,7 +84,7 @@ private struct QuotaFilter {
         case (0...2, _):
             throw Refusal(
                 code: .invalidRequest,
-                message: "Match type \(component.matchType) and match string do not go together.")
+                message: "The match string is invalid for match type \(component.matchType).")
         default:
             throw Refusal(
                 code: .invalidRequest, message: "Unknown match type \(component.matchType)")

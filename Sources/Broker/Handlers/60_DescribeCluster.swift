@@ -20,13 +20,13 @@ enum DescribeClusterHandler {
         let served = listener.kind == .broker ? brokersType : controllersType
         if ![brokersType, controllersType].contains(request.endpointType) {
             response.errorCode = .unsupportedEndpointType
-            response.errorMessage = "endpoint type \(request.endpointType) is not known"
+            response.errorMessage = "Endpoint type \(request.endpointType) is not supported."
         } else if request.endpointType != served {
             response.errorCode = .mismatchedEndpointType
             response.errorMessage =
                 served == brokersType
-                ? "this is a broker's listener: use --bootstrap-server"
-                : "this is a controller's listener: use --bootstrap-controller"
+                ? "The request was sent to a broker listener. Use --bootstrap-server."
+                : "The request was sent to a controller listener. Use --bootstrap-controller."
         } else {
             fill(&response, request, scope)
         }

@@ -83,7 +83,7 @@ enum ConsumerGroupHeartbeatHandler {
             response.errorCode = error
             response.errorMessage = message
         case .joined, .synced, .left, .offsets, .streams:
-            preconditionFailure("a heartbeat is answered as one")
+            preconditionFailure("Unexpected coordinator reply to ConsumerGroupHeartbeat.")
         }
         return response
     }

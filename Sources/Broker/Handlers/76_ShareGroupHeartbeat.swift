@@ -53,7 +53,7 @@ enum ShareGroupHeartbeatHandler {
             response.errorCode = error
             response.errorMessage = message
         case .joined, .synced, .left, .offsets, .streams:
-            preconditionFailure("a heartbeat is answered as one")
+            preconditionFailure("Unexpected coordinator reply to ShareGroupHeartbeat.")
         }
         return response
     }

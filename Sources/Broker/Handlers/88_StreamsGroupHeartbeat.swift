@@ -83,7 +83,7 @@ enum StreamsGroupHeartbeatHandler {
             response.errorCode = error
             response.errorMessage = message
         case .joined, .synced, .left, .offsets, .heartbeat:
-            preconditionFailure("a heartbeat of a streams group is answered as one")
+            preconditionFailure("Unexpected coordinator reply to StreamsGroupHeartbeat.")
         }
         return response
     }

@@ -64,7 +64,7 @@ enum LoggerLevels {
         guard resource.resourceType == resourceType else {
             throw Refusal(
                 code: .invalidRequest,
-                reason: "levels of loggers are changed by a request of their own")
+                reason: "A request that changes log levels cannot change other resources.")
         }
         guard mayAlter else {
             throw Refusal(code: .clusterAuthorizationFailed, reason: "Authorization failed.")
@@ -72,7 +72,8 @@ enum LoggerLevels {
         guard resource.resourceName == id else {
             throw Refusal(
                 code: .invalidRequest,
-                reason: "node \(id) was asked for the loggers of node \(resource.resourceName)")
+                reason: "Node \(id) cannot change the loggers of node \(resource.resourceName). "
+                    + "Send the request to that node.")
         }
         let known = Set(node.logging.levels.map(\.name))
         var levels: [(name: String, level: LogLevel?)] = []
@@ -87,8 +88,8 @@ enum LoggerLevels {
                     throw Refusal(
                         code: .invalidConfig,
                         reason:
-                            "Cannot set the log level of \(config.name) to \(config.value ?? "null"): "
-                            + "it is none of \(all)")
+                            "Cannot set the log level of \(config.name) to \(config.value ?? "null"). "
+                            + "The valid levels are \(all).")
                 }
                 levels.append((config.name, level))
             case 1:
@@ -96,7 +97,7 @@ enum LoggerLevels {
             default:
                 throw Refusal(
                     code: .invalidRequest,
-                    reason: "a log level can be set and deleted, nothing else")
+                    reason: "Log levels support only the SET and DELETE operations.")
             }
         }
         return levels

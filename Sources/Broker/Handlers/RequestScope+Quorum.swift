@@ -23,7 +23,7 @@ extension RequestScope {
         }
         ask(request, clusterID: clusterID) { response, bytes in
             guard let message = translate(response, bytes) else {
-                preconditionFailure("each request is answered by its own kind")
+                preconditionFailure("The Raft response type does not match the request.")
             }
             exchange.respond(message)
         }
@@ -39,7 +39,7 @@ extension RequestScope {
         guard exchange.listener.kind == .controller else { return forward() }
         ask(request, clusterID: clusterID) { response, _ in
             guard case .change(let answer) = response else {
-                preconditionFailure("each request is answered by its own kind")
+                preconditionFailure("The Raft response type does not match the request.")
             }
             if answer.error == .notLeaderOrFollower, exchange.isForwarded {
                 exchange.redirect()

@@ -11,7 +11,7 @@ internal import WireMessages
 /// The manager of the broker's cluster membership, like Kafka's `BrokerLifecycleManager`. The broker registers, sends
 /// heartbeats, is unfenced once it has caught up, and performs a controlled shutdown. Confined to the metadata loop.
 ///
-///     starting ── registered ─▶ recovery ── unfenced ─▶ running ── leave() ─▶ pendingControlledShutdown
+///     starting ── registered ─▶ recovery ── unfenced ─▶ running ── shutdown ▶ pendingControlledShutdown
 ///        ▲                         │                        │                       │ may stop
 ///        └──── registration lost ──┴────────────────────────┘                       ▼ shuttingDown
 ///
@@ -80,7 +80,7 @@ final class BrokerLifecycle {
     /// True if another heartbeat was requested while one was in flight.
     private var mustRepeat = false
     private var hasServed = false
-    /// Heartbeats ask the controller to fence this broker, because its storage is stalled.
+    /// True if heartbeats request that this broker be fenced, because its storage is stalled.
     private var wantsFence = false
     /// True once the current broker epoch is persisted in the log directories.
     private var isNoted = false
@@ -181,17 +181,17 @@ final class BrokerLifecycle {
 
     private func registrationRefused(_ cause: String, isFinal: Bool) {
         if isFinal {
-            failed?("the controller refuses this broker: \(cause)")
+            failed?("The controller rejected this broker's registration: \(cause)")
             return
         }
         if let registrationDeadline, loop.now >= registrationDeadline {
             failed?(
-                "not registered within initial.broker.registration.timeout.ms, last cause: "
-                    + "\(quorumTrouble() ?? cause); "
-                    + "check that a majority of the controllers runs and can be reached")
+                "The broker did not register within initial.broker.registration.timeout.ms. "
+                    + "Last error: \(quorumTrouble() ?? cause). "
+                    + "Check that a majority of the controllers is running and reachable.")
             return
         }
-        if cause != refusal { node.log.info("registrationNotTaken", ["cause": cause]) }
+        if cause != refusal { node.log.info("registrationRejected", ["cause": cause]) }
         refusal = cause
         loop.arm(at: loop.now + nextPause()) { [weak self] in self?.register() }
     }
@@ -266,7 +266,7 @@ final class BrokerLifecycle {
             // heartbeat.
             loop.arm(at: loop.now + nextPause()) { [weak self] in self?.heartbeat() }
             node.log.write(
-                .info, "heartbeatRefused", peer: "controller", ["cause": response.errorCode])
+                .info, "heartbeatRejected", peer: "controller", ["cause": response.errorCode])
         }
     }
 
@@ -304,7 +304,7 @@ final class BrokerLifecycle {
         heartbeat()
     }
 
-    /// Asks to be fenced while the storage is stalled, and to be unfenced afterwards.
+    /// Requests to be fenced while the storage is stalled, and to be unfenced afterwards.
     ///
     /// Fencing helps only if another broker can take over and the controller can commit the change. Otherwise it would
     /// take effect after the stall, and prolong the outage.

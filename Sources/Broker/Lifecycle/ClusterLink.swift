@@ -217,7 +217,7 @@ final class ClusterLink {
                     try file.remove()
                 } catch {
                     log.warn(
-                        "registrationNotForgotten", ["directory": handle.path, "cause": error])
+                        "registrationFileDeleteFailed", ["directory": handle.path, "cause": error])
                 }
                 bound.post { $0() }
             }

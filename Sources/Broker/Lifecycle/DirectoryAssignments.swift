@@ -103,7 +103,7 @@ final class DirectoryAssignments {
                 for partition in topic.partitions where partition.errorCode != .none {
                     // The topic or the replica no longer exists, so the assignment is not retried.
                     node.log.write(
-                        .info, "directoryNotAssigned", peer: "controller",
+                        .info, "directoryAssignmentRejected", peer: "controller",
                         [
                             "topicID": TopicID(topic.topicID),
                             "partition": partition.partitionIndex, "cause": partition.errorCode,

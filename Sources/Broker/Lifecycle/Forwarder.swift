@@ -31,7 +31,7 @@ final class Forwarder {
 
     func forward(_ exchange: Exchange) {
         guard inFlight < Self.inFlightMax else {
-            node.log.write(.warn, "forwardRefused", peer: "clients", ["inFlight": inFlight])
+            node.log.write(.warn, "forwardRejected", peer: "clients", ["inFlight": inFlight])
             exchange.closeConnection()
             return
         }

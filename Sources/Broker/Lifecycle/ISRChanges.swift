@@ -110,7 +110,7 @@ final class ISRChanges {
     /// Retries changes whose outcome is unknown until the controller returns a result. In the meantime the leader must
     /// take both the old and the proposed ISR into account.
     private func retry(_ sent: [ISRProposal], cause: String) {
-        node.log.write(.info, "isrChangeNotSent", peer: "controller", ["cause": cause])
+        node.log.write(.info, "alterPartitionFailed", peer: "controller", ["cause": cause])
         repeatLater(sent)
         if !waiting.isEmpty { arm(at: loop.now + Self.retryPause) }
     }
@@ -141,7 +141,7 @@ final class ISRChanges {
             case let verdict:
                 if data.errorCode != .none {
                     node.log.info(
-                        "isrChangeRefused", ["partition": proposal.key, "cause": data.errorCode])
+                        "isrChangeRejected", ["partition": proposal.key, "cause": data.errorCode])
                 }
                 answer(proposal, verdict)
             }

@@ -82,7 +82,7 @@ final class MetadataPublisher {
             node.log.error(
                 "metadataReplayFailed",
                 ["offset": position.lastOffset.rawValue, "cause": "\(error)"])
-            preconditionFailure("metadata at \(position.lastOffset.rawValue): \(error)")
+            preconditionFailure("metadata replay failed at \(position.lastOffset.rawValue): \(error)")
         }
         replayedOffset = position.lastOffset
         hasNewAccess = hasNewAccess || records.contains(where: \.changesAccess)
@@ -103,7 +103,7 @@ final class MetadataPublisher {
             "userChanged",
             [
                 "user": credential.name,
-                "inKafkasWords": "Replayed UserScramCredentialRecord creating new entry for "
+                "kafkaMessage": "Replayed UserScramCredentialRecord creating new entry for "
                     + "\(credential.name) with mechanism \(name)",
             ])
     }

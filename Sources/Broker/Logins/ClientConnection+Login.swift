@@ -36,7 +36,8 @@ extension ClientConnection {
         connection.setFrameLimit(server.shard.node.logins.requestMaxBytes)
         connection.loop.arm(at: connection.loop.now + Self.loginLimit) { [weak self] in
             guard let self, self.isStranger else { return }
-            self.endUnproven("no login within \(Self.loginLimit.inMilliseconds) ms")
+            self.endUnproven(
+                "The client did not authenticate within \(Self.loginLimit.inMilliseconds) ms.")
         }
     }
 
@@ -83,7 +84,9 @@ extension ClientConnection {
             let error = identity.login?.handshake(
                 mechanism, isFramed: isFramed, nonce: nonce, at: connection.loop.now)
         else { return .illegalSaslState }
-        if error != .none, !wasProved { noteRefusal("SASL mechanism \(mechanism) is refused") }
+        if error != .none, !wasProved {
+            noteRefusal("The broker rejected the SASL mechanism \(mechanism).")
+        }
         return error
     }
 
@@ -91,7 +94,7 @@ extension ClientConnection {
     func received(token: SharedBytes) -> ServerLogin.Outcome {
         guard var login = identity.login,
             let door = server.shard.node.logins.door(of: server.listener.name)
-        else { preconditionFailure("tokens come where clients log in") }
+        else { preconditionFailure("A SASL token arrived on a listener without SASL.") }
         let isRenewal = login.isRenewing
         let outcome = login.received(
             token, server.shard.knowledge(of: door), at: connection.loop.now)
@@ -99,7 +102,9 @@ extension ClientConnection {
         case .challenge: identity.login = login
         case .proved:
             identity.login = login
-            guard let proven = login.identity else { preconditionFailure("it is proved") }
+            guard let proven = login.identity else {
+                preconditionFailure("An authenticated client must have an identity.")
+            }
             identity.principal = proven.principal
             identity.isByToken = proven.isByToken
             connection.setFrameLimit(server.shard.node.configuration.requestMaxBytes)

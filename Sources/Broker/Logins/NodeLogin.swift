@@ -16,7 +16,7 @@ final class NodeLogin: Sendable {
     init(_ configuration: NodeConfiguration, listener: String, _ world: World, _ log: Log) {
         let settings = configuration.settings
         guard let mechanism = configuration.ownMechanism(on: listener) else {
-            preconditionFailure("a node without a mechanism is refused at the start")
+            preconditionFailure("Startup validation requires a SASL mechanism for this listener.")
         }
         self.mechanism = mechanism
         options = settings.loginOptions(of: listener, by: mechanism) ?? [:]
@@ -58,7 +58,7 @@ final class NodeLogin: Sendable {
     /// Logs that authentication to another node failed. The node retries, so the message is rate limited.
     func failed(_ failure: LoginFailure, at address: String) {
         log.write(
-            .error, "loginFailed", peer: address,
+            .error, "peerAuthenticationFailed", peer: address,
             [
                 "peer": address, "mechanism": mechanism.name,
                 "user": options["username"] ?? "", "cause": failure,

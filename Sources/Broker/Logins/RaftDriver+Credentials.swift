@@ -45,7 +45,7 @@ extension RaftDriver {
             do throws(ReplayError) {
                 _ = try image.apply(record)
             } catch {
-                preconditionFailure("a credential follows on any other: \(error)")
+                preconditionFailure("Replaying a credential record must not fail: \(error)")
             }
         }
     }

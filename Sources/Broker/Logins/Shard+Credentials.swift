@@ -40,7 +40,7 @@ extension Shard {
                         principal: $0.owner, expiry: $0.expiry, isByToken: true))
             }
         } catch {
-            node.log.write(.error, "tokenLoginFailed", peer: "tokens", ["cause": error])
+            node.log.write(.error, "tokenAuthenticationFailed", peer: "tokens", ["cause": error])
             return nil
         }
     }

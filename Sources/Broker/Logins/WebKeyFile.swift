@@ -43,7 +43,7 @@ final class WebKeyFile: Sendable {
             state.readAt = now
             return (state.keys, state.trouble == before ? nil : state.trouble)
         }
-        if let news { log.error("tokenKeysUnreadable", ["cause": news]) }
+        if let news { log.error("jwksReloadFailed", ["cause": news]) }
         return keys
     }
 
@@ -56,7 +56,7 @@ final class WebKeyFile: Sendable {
                 state.keys = try WebKeySet(parsing: text)
                 state.trouble = nil
             } catch {
-                state.trouble = "\(path) is no set of keys (JWKS): \(error)"
+                state.trouble = "\(path) is not a valid JWKS file: \(error)"
             }
         } catch {
             state.trouble = "\(error)"
@@ -72,7 +72,7 @@ extension FileSystem {
         let size = try file.size()
         guard size <= 1 << 20 else {
             throw FileError(
-                .failed, operation: "read", path: path, reason: "larger than a mebibyte")
+                .failed, operation: "read", path: path, reason: "the file is larger than 1 MiB")
         }
         return String(decoding: try file.read(at: 0, count: Int(size)).array, as: UTF8.self)
     }

@@ -146,7 +146,7 @@ public final class BrokerServer: Sendable {
         }
         return [
             "node": node,
-            "inKafkasWords": configuration.isBroker
+            "kafkaMessage": configuration.isBroker
                 ? "Transitioning from RECOVERY to RUNNING, \(words)" : words,
         ]
     }
@@ -260,11 +260,11 @@ public final class BrokerServer: Sendable {
             let isDefault = node.configuration.settings.fromFile["http.listener"] == nil
             guard isDefault, error.kind == .addressInUse else { throw error }
             node.log.warn(
-                "metricsNotServed",
+                "metricsListenerDisabled",
                 [
                     "address": "\(error.address)",
                     "cause":
-                        "in use by another process: set http.listener to an address of this node",
+                        "The address is in use by another process. Change http.listener.",
                 ])
             return nil
         }
@@ -297,7 +297,7 @@ public final class BrokerServer: Sendable {
             loops: shards.map(\.loop)
         ) { connection in
             guard let home = shards.first(where: { $0.loop === connection.loop }) else {
-                preconditionFailure("connections live on the loops they were spread over")
+                preconditionFailure("A connection was accepted on a loop that has no shard.")
             }
             // Reject clients until the broker has caught up, because it would report an empty cluster.
             guard context.kind == .controller || node.isOpen else { return nil }
@@ -314,13 +314,13 @@ public final class BrokerServer: Sendable {
     private static func explain(_ error: NetworkError) -> String {
         switch error.kind {
         case .addressInUse:
-            "\(error.address) is in use by another process: stop it, or change listeners "
-                + "(or http.listener) of this node"
+            "\(error.address) is in use by another process. Stop that process, or change "
+                + "listeners (or http.listener) on this node."
         case .addressNotAvailable, .unresolvable:
-            "\(error.address) is no address of this machine: correct listeners. To be reached by "
-                + "another name, listen on 0.0.0.0 and set advertised.listeners"
+            "\(error.address) is not an address of this machine. Correct listeners. If clients "
+                + "use another host name, listen on 0.0.0.0 and set advertised.listeners."
         case .notPermitted:
-            "\(error.address) may not be used by this user: choose a port above 1023"
+            "\(error.address) cannot be bound by this user. Choose a port above 1023."
         default: error.description
         }
     }

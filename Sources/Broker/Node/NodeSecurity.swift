@@ -80,12 +80,12 @@ final class NodeSecurity: Sendable {
                 !terms.superUsers.contains(own)
             else { continue }
             throw StartError(
-                "super.users must name \(own), which is who this node is to others by the listener "
-                    + "\(listener); or set allow.everyone.if.no.acl.found=true")
+                "super.users must include \(own), this node's principal on the listener "
+                    + "\(listener). Add it, or set allow.everyone.if.no.acl.found=true.")
         }
     }
 
-    // MARK: Renewal
+    // MARK: Certificate reloading
 
     /// Reconfigures all TLS listeners with `settings` and reloads their key and trust stores (KIP-226). If that fails,
     /// the listener logs an error and keeps its previous configuration.
@@ -98,7 +98,7 @@ final class NodeSecurity: Sendable {
                     switch outcome {
                     case .unchanged: break
                     case .renewed:
-                        log.info("certificatesRenewed", ["listener": listener])
+                        log.info("certificatesReloaded", ["listener": listener])
                         Self.logIgnored(settings, context, listener, log)
                     case .refused(let error): Self.tell(error, listener, log)
                     }
@@ -110,7 +110,7 @@ final class NodeSecurity: Sendable {
     }
 
     private static func tell(_ problem: any Error, _ listener: String, _ log: Log) {
-        log.error("certificatesNotRenewed", ["listener": listener, "cause": "\(problem)"])
+        log.error("certificateReloadFailed", ["listener": listener, "cause": "\(problem)"])
     }
 
     /// Validates `settings` for all TLS listeners without applying them. `done` receives the error or nil, on any
@@ -196,7 +196,7 @@ struct PeerSecurity: Sendable {
     func ended(_ reason: CloseReason, to host: String) {
         guard case .failed(let error) = reason, error.kind == .insecure else { return }
         log?.write(
-            .warn, "peerRefused", peer: host, ["peer": error.address, "cause": error.reason])
+            .warn, "peerTLSFailed", peer: host, ["peer": error.address, "cause": error.reason])
     }
 }
 

@@ -64,7 +64,7 @@ private final class MetricsConnection: ConnectionHandler {
 
     private func answer(at now: Instant) -> SharedBytes {
         guard request.count <= MetricsServer.requestMax else {
-            return Self.response("431 Request Header Fields Too Large", "too long\n")
+            return Self.response("431 Request Header Fields Too Large", "request too long\n")
         }
         let line = String(decoding: request.prefix { $0 != 13 && $0 != 10 }, as: UTF8.self)
         let words = line.split(separator: " ")
@@ -72,7 +72,7 @@ private final class MetricsConnection: ConnectionHandler {
             return Self.response("400 Bad Request", "not an HTTP/1 request\n")
         }
         guard words[0] == "GET" || words[0] == "HEAD" else {
-            return Self.response("405 Method Not Allowed", "only GET\n")
+            return Self.response("405 Method Not Allowed", "use GET or HEAD\n")
         }
         let isHead = words[0] == "HEAD"
         switch words[1].split(separator: "?").first ?? "" {
@@ -91,7 +91,7 @@ private final class MetricsConnection: ConnectionHandler {
             return Self.response("503 Service Unavailable", "\(cause)\n", isHead: isHead)
         default:
             return Self.response(
-                "404 Not Found", "there are /metrics, /ready and /live\n", isHead: isHead)
+                "404 Not Found", "use /metrics, /ready or /live\n", isHead: isHead)
         }
     }
 
@@ -125,13 +125,15 @@ extension MetricsServer.Source {
             if let problem = storageFailure() ?? node.health.readinessProblem(at: now) {
                 return problem
             }
-            guard node.configuration.isBroker else { return node.isOpen ? nil : "no leader yet" }
+            guard node.configuration.isBroker else {
+                return node.isOpen ? nil : "the metadata quorum has no leader yet"
+            }
             return switch node.state {
             // Allow one second, because the lease lapses briefly during a controller failover.
             case .running where !node.lease.isRenewing(at: now - .seconds(1)):
-                "no controller answers: the quorum may have no leader"
+                "no controller responds: the quorum may have no leader"
             case .running: nil
-            case .starting where node.logsLeft == .max: "looking for logs"
+            case .starting where node.logsLeft == .max: "scanning the log directories"
             case .starting where node.logsLeft > 0: "opening logs, \(node.logsLeft) left"
             case .notRunning, .starting: "not registered with a controller yet"
             case .recovery: "catching up with the metadata, or fenced"

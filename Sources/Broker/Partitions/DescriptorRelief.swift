@@ -36,8 +36,8 @@ final class DescriptorRelief {
         guard isSpent else { return true }
         shard.metrics.descriptorRefusals.add()
         shard.node.log.write(
-            .warn, "descriptorsSpent", peer: "logs",
-            ["remedy": "clients ask again; raise the process's limit (ulimit -n)"])
+            .warn, "fileDescriptorsExhausted", peer: "logs",
+            ["remedy": "Raise the open file limit (ulimit -n). Clients retry in the meantime."])
         return false
     }
 

@@ -199,7 +199,7 @@ final class FutureReplica {
         again(after: size > 0 ? pause(for: size) : Self.retryPause)
     }
 
-    // MARK: Exchange
+    // MARK: Swapping the logs
 
     /// Syncs the copy once it has caught up. The first sync runs while the partition still accepts appends, which keeps
     /// the pause for the swap short.
@@ -247,7 +247,7 @@ final class FutureReplica {
         partition.freeze()
         while next < source.logEndOffset {
             guard let slice = fromSource(piece) else { return }
-            precondition(!slice.isEmpty, "a log has bytes below its end")
+            precondition(!slice.isEmpty, "a read below the log end must return data")
             guard let bytes = fromSource({ () throws(LogError) in try slice.load() }) else {
                 return
             }
@@ -287,7 +287,7 @@ final class FutureReplica {
     private func waitForRepair(_ error: LogError) {
         if !waitsForRepair {
             partition.shard.node.log.warn(
-                "replicaMoveWaits",
+                "replicaMoveAwaitsRepair",
                 ["partition": partition.name, "to": directory.path, "cause": error])
         }
         waitsForRepair = true
@@ -297,7 +297,7 @@ final class FutureReplica {
 
     private func foundNoRoom() {
         partition.shard.node.log.error(
-            "replicaNotMoved",
+            "replicaMoveFailed",
             ["partition": partition.name, "to": directory.path, "cause": directory.noSpace])
         partition.endMove()
     }
@@ -315,7 +315,7 @@ final class FutureReplica {
                 return foundNoRoom()
             }
             partition.shard.node.log.error(
-                "replicaNotMoved",
+                "replicaMoveFailed",
                 ["partition": partition.name, "to": directory.path, "cause": error])
             stop()
             partition.shard.failed(directory, error, partition.name)

@@ -31,7 +31,7 @@ extension Partition {
             return .refused(.failure(.kafkaStorageError, directory.noSpace.description))
         }
         guard part.isCoordinators || shard.descriptors.mayOpenFiles() else {
-            return .refused(.failure(.kafkaStorageError, "the broker has too many files open"))
+            return .refused(.failure(.kafkaStorageError, "The broker has too many open files."))
         }
         // The error is retriable, so the producer sends the batch again.
         guard !isHeld else { return .refused(.failure(.notLeaderOrFollower)) }
@@ -39,7 +39,8 @@ extension Partition {
             return .refused(
                 .failure(
                     .notEnoughReplicas,
-                    "have \(leader.inSyncReplicas.count) in sync, need \(leader.effectiveMinInSync)"
+                    "The ISR has size \(leader.inSyncReplicas.count), but acks=all requires "
+                        + "\(leader.effectiveMinInSync) (min.insync.replicas)."
                 ))
         }
         if let end = part.end { return append(end, epoch: leader.leaderEpoch) }
@@ -70,7 +71,7 @@ extension Partition {
         guard part.isCoordinators || !validated.batch.header.isTransactional || part.wish != nil
         else {
             // No coordinator could ever commit or abort this transaction.
-            return .refused(.failure(.invalidTxnState, "a transaction has a producer id"))
+            return .refused(.failure(.invalidTxnState, "A transactional batch requires a producer ID."))
         }
         return append(
             validated.batch, epoch: leader.leaderEpoch,
@@ -87,7 +88,7 @@ extension Partition {
         if end.hasOwnEpoch,
             log.producers?.hasOpenTransaction(end.producerID, epoch: end.producerEpoch) == true
         {
-            return .refused(.failure(.invalidProducerEpoch, "the marker is of an earlier end"))
+            return .refused(.failure(.invalidProducerEpoch, "The marker belongs to an earlier transaction."))
         }
         let bytes = RecordBatchBuilder.endTransaction(
             end.marker, producerID: end.producerID, producerEpoch: end.producerEpoch,
@@ -96,7 +97,7 @@ extension Partition {
         do throws(RecordBatchError) {
             batch = try RecordBatchView(bytes, at: 0)
         } catch {
-            preconditionFailure("a marker was just built: \(error)")
+            preconditionFailure("a newly built marker must be valid: \(error)")
         }
         shard.transactions.enlistments.ended(end.producerID, in: key)
         let appended = append(batch, epoch: epoch, origin: .coordinator, mustStartAtZero: false)
@@ -158,7 +159,7 @@ extension Partition {
             storageFailed(error)
             return .failure(.kafkaStorageError, error.description)
         case .offsetOutOfRange, .unexpectedOffset, .epochGoesBack, .unexpectedEpoch:
-            preconditionFailure("a leader assigns offsets and epochs itself: \(error)")
+            preconditionFailure("the leader assigned an invalid offset or epoch: \(error)")
         }
     }
 

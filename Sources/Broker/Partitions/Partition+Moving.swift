@@ -67,7 +67,7 @@ extension Partition {
             let free = try shard.node.world.fileSystem.freeBytes(at: target.path)
             return !target.isFull && log.size <= free / 2
         } catch {
-            shard.node.log.warn("diskNotMeasured", ["directory": target.path, "cause": error])
+            shard.node.log.warn("freeSpaceCheckFailed", ["directory": target.path, "cause": error])
             return false
         }
     }
@@ -83,11 +83,11 @@ extension Partition {
             let made = FutureReplica(copy, in: target, of: self, renewal)
             future = made
             shard.storage.took(target)
-            shard.node.log.info("replicaMoves", ["partition": name, "to": target.path])
+            shard.node.log.info("replicaMoveStarted", ["partition": name, "to": target.path])
             made.start()
         } catch {
             shard.node.log.error(
-                "replicaNotMoved", ["partition": name, "to": target.path, "cause": error])
+                "replicaMoveFailed", ["partition": name, "to": target.path, "cause": error])
             if error.isNoSpace { target.noteFull() } else { shard.failed(target, error, name) }
         }
     }
@@ -153,7 +153,7 @@ extension Partition {
         } catch {
             guard error.kind == .noSpace else { throw .file(error) }
             // A full disk must not prevent a replica from moving off it.
-            shard.node.log.warn("moveNotNoted", ["partition": name, "cause": error])
+            shard.node.log.warn("moveMarkerWriteFailed", ["partition": name, "cause": error])
         }
     }
 
@@ -167,7 +167,7 @@ extension Partition {
     func exchange(for moved: FutureReplica, leaving path: String?) throws(LogError) {
         let (old, oldDirectory, new) = (log, directory, moved.directory)
         precondition(
-            moved.log.logEndOffset == old.logEndOffset, "nothing was appended since the last piece")
+            moved.log.logEndOffset == old.logEndOffset, "the future log must have caught up")
         let opened: PartitionLog
         do throws(LogError) {
             opened = try openInPlace(moved)
@@ -214,7 +214,7 @@ extension Partition {
                 recoveryPoint: end, logStartOffset: log.logStartOffset,
                 cleanedUpTo: log.cleanedUpTo),
             on: fileSystem, now: shard.loop.wallTime)
-        precondition(opened.logEndOffset == end, "a durable log is found again as it was")
+        precondition(opened.logEndOffset == end, "a synced log must reopen with the same end offset")
         return opened
     }
 
@@ -226,7 +226,7 @@ extension Partition {
                 try fileSystem.rename(target, to: moved.log.directory)
             }
         } catch {
-            shard.node.log.error("copyNotRenamed", ["path": target, "cause": error])
+            shard.node.log.error("futureLogRenameFailed", ["path": target, "cause": error])
         }
         guard let path else { return }
         do throws(LogError) {

@@ -106,7 +106,7 @@ extension Partition {
     ) -> FetchAnswer {
         let refusal = refusal(currentLeaderEpoch: target.currentLeaderEpoch, to: reader)
         if let refusal { return refusal }
-        // Only the leader checks consumers for divergence. A lagging follower cannot tell divergence from its own lag.
+        // Only the leader checks consumers for divergence. A lagging follower cannot distinguish it from its own lag.
         if target.lastFetchedEpoch != .none, leader != nil || reader.isFollower,
             let answer = divergence(from: target)
         {
@@ -262,7 +262,7 @@ extension Partition {
             storageFailed(error)
             return .kafkaStorageError
         case .unexpectedOffset, .epochGoesBack, .unexpectedEpoch, .batchTooLarge, .producer:
-            preconditionFailure("reading appends nothing: \(error)")
+            preconditionFailure("a read returned an append error: \(error)")
         }
     }
 }

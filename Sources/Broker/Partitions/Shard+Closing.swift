@@ -42,7 +42,7 @@ extension Shard {
                 guard let ticket = try partition.log.beginClosing() else { continue }
                 closed.append((partition, ticket))
             } catch {
-                node.log.error("logNotClosed", ["partition": partition.name, "cause": error])
+                node.log.error("logCloseFailed", ["partition": partition.name, "cause": error])
                 failed.insert(partition.directory.id)
             }
         }

@@ -53,7 +53,7 @@ extension Shard {
     }
 
     /// Removes replicas that the image does not assign to this broker, and reloads all settings. The files of an
-    /// unknown topic are kept as stray logs, because the broker cannot tell a deleted topic from lost metadata.
+    /// unknown topic are kept as stray logs, because a deleted topic is indistinguishable from lost metadata.
     private func reconcile() {
         mustReconcile = false
         brokerSettingsChanged()
@@ -111,7 +111,7 @@ extension Shard {
                 do throws(FileError) {
                     try mark.remove(on: node.world.fileSystem)
                 } catch {
-                    node.log.warn("moveMarkNotRemoved", ["cause": error])
+                    node.log.warn("moveMarkerDeleteFailed", ["cause": error])
                 }
             }
         }
@@ -190,7 +190,7 @@ extension Shard {
             directory.noteFull()
             openLater(key)
         } catch {
-            node.log.error("replicaNotOpened", ["partition": name, "cause": error])
+            node.log.error("replicaOpenFailed", ["partition": name, "cause": error])
             failed(directory, error, name)
         }
         return nil
@@ -280,7 +280,7 @@ extension Shard {
             [
                 "partition": name, "path": path,
                 "cause":
-                    "the cluster's metadata does not name it here: remove it if that is as it should be",
+                    "The metadata does not assign this log to this broker. Delete it if that is expected.",
             ])
     }
 
@@ -340,11 +340,11 @@ extension Shard {
             let path = try renaming(UUID.random { node.world.entropy.next() })
             guard path != nil else { return nil }
             directory.syncNamesSoon(on: node.world.fileSystem) { [log = node.log] error in
-                log.error("directoryNotSynced", ["path": directory.path, "cause": error])
+                log.error("directorySyncFailed", ["path": directory.path, "cause": error])
             }
             return path
         } catch {
-            node.log.error("replicaNotRemoved", ["partition": name, "cause": error])
+            node.log.error("replicaRenameFailed", ["partition": name, "cause": error])
             return nil
         }
     }
@@ -372,7 +372,7 @@ extension Shard {
                 do throws(FileError) {
                     try fileSystem.removeTree(path)
                 } catch {
-                    log.warn("replicaNotDeleted", ["path": path, "cause": error])
+                    log.warn("replicaDeleteFailed", ["path": path, "cause": error])
                 }
             }
         }

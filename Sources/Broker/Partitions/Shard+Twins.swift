@@ -5,7 +5,7 @@ internal import Ports
 internal import Replication
 internal import Telemetry
 
-/// Resolves duplicate logs ("twins"), where one replica has a log in more than one directory.
+/// Resolves duplicate logs, where one replica has a log in more than one directory.
 ///
 /// Duplicates arise when a replica is reassigned away while its disk is offline and is later assigned back. It starts
 /// again on another disk, and the first disk still has the old log when it returns. The logs do not show which one
@@ -55,8 +55,8 @@ extension Shard {
             .warn, "replicaWaitsForDirectory", peer: partition.name.description,
             [
                 "directory": offline.path, "found": partition.directory.path(of: partition.name),
-                "cause": "what was found may be an old log, and this replica might have to lead: "
-                    + "mend that disk, or take it out of log.dirs if the log was moved by hand",
+                "cause": "The log that was found may be stale, and this replica may have to lead. "
+                    + "Repair the offline disk, or remove it from log.dirs if the log was moved manually.",
             ])
         return true
     }

@@ -155,7 +155,7 @@ extension Shard {
                         let failure = LogError.file(error)
                         return me.post { $0.failed(directory, failure, name) }
                     }
-                    log.warn("segmentsNotRemoved", ["cause": error])
+                    log.warn("segmentDeleteFailed", ["cause": error])
                 }
             }
         }

@@ -12,7 +12,7 @@ struct PeerBackoff: Equatable {
     private var requestTimeouts = 0
     private var silenceTimeouts = 0
 
-    /// The timeout for a request whose caller asked for `requested`.
+    /// The timeout for a request whose caller specified `requested`.
     func timeout(_ requested: Duration) -> Duration {
         requested.doubled(requestTimeouts, upTo: max(requested, Self.timeoutMax))
     }

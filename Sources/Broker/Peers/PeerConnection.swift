@@ -394,7 +394,7 @@ extension PeerConnection: ConnectionHandler {
 
     private func logIn(on connection: any Connection, _ offered: PeerVersions) {
         guard let login = security.login else {
-            preconditionFailure("only who may log in does")
+            preconditionFailure("Authentication requires a SASL client configuration.")
         }
         do throws(LoginFailure) {
             var attempt = try login.begin(

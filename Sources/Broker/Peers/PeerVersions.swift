@@ -50,7 +50,7 @@ struct PeerVersions: Hashable, Sendable {
             return try encodeRequest(
                 request, version: version, correlationID: correlationID, clientID: clientID)
         } catch {
-            preconditionFailure("a question of short strings fits every version: \(error)")
+            preconditionFailure("Encoding an ApiVersions request must not fail: \(error)")
         }
     }
 

@@ -68,7 +68,10 @@ extension Shard {
         let isBehindFirst = part.mustBeKnown && part.wish?.isLeaders != true
         let told = passingRefusals.refused(key, for: outcome.error, isBehindFirst: isBehindFirst)
         guard told != outcome.error else { return outcome }
-        return .failure(told, "a batch before it was refused for a moment")
+        return .failure(
+            told,
+            "An earlier batch from this producer failed with a retriable error. "
+                + "Retry in sequence order.")
     }
 
     /// Records that the log accepted `part`.

@@ -103,7 +103,7 @@ final class ProduceOperation {
     }
 
     func finished(_ index: Int, _ outcome: ProduceOutcome) {
-        precondition(outcomes[index] == nil, "a part has one outcome")
+        precondition(outcomes[index] == nil, "a partition received two results")
         outcomes[index] = outcome
         missing -= 1
         if missing == 0 { finish(outcomes.compactMap { $0 }) }

@@ -17,9 +17,10 @@ struct ForgottenMark: Sendable {
 
     /// An explanation of the marker for operators.
     var meaning: String {
-        "damage has taken a part of the metadata log, and this controller does not vote before it has that again from "
-            + "the others. If most controllers say so, none is elected: remove \(path) where logEnd is highest, and "
-            + "restart that node"
+        "Part of the metadata log was lost to corruption. This controller does not vote until it "
+            + "has fetched that part from the other controllers. If a majority of the controllers "
+            + "reports this, no leader can be elected. In that case, delete \(path) on the node "
+            + "with the highest logEnd and restart that node."
     }
 
     var isThere: Bool { fileSystem.exists(path) }

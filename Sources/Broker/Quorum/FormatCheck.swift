@@ -21,6 +21,6 @@ enum FormatCheck {
             let known = BootstrapRecords.supported.first(where: { $0.name == feature })?.levels,
             level > known.upperBound
         else { return nil }
-        return "\(feature) is \(level), and this version of martlet knows up to \(known.upperBound)"
+        return "\(feature) is \(level), but this version of Martlet supports up to \(known.upperBound)"
     }
 }

@@ -68,7 +68,7 @@ enum MetadataBatches {
         do {
             return try builder.finish()
         } catch {
-            preconditionFailure("nothing was packed: \(error)")
+            preconditionFailure("an uncompressed batch cannot fail to compress: \(error)")
         }
     }
 
@@ -228,7 +228,7 @@ extension MetadataBatches {
         do throws(EncodeError) {
             try body.encode(to: &writer, version: version)
         } catch {
-            preconditionFailure("a control record fits its schema: \(error)")
+            preconditionFailure("a control record failed to encode: \(error)")
         }
         return writer.finish()
     }

@@ -121,7 +121,7 @@ extension MetadataSnapshot {
                 records.map(versions.told), in: versions, from: base, term: term,
                 timestamp: timestamp)
         } catch {
-            preconditionFailure("what was replayed can be written: \(error)")
+            preconditionFailure("a replayed record failed to encode: \(error)")
         }
         let footer = MetadataBatches.value(SnapshotFooterRecord())
         batches.append(

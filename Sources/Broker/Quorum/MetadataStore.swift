@@ -19,14 +19,15 @@ enum MetadataStoreError: Error, CustomStringConvertible {
         switch self {
         case .log(let error): error.description
         case .damaged(let path, let cause):
-            "\(path) is damaged: \(cause). If the other controllers are whole, move the directory away, "
-                + "format this node anew and let it copy the metadata from them"
+            "\(path) is corrupt: \(cause). If the other controllers are healthy, move the directory "
+                + "away and format this node again. It then fetches the metadata from them."
         case .hole(let hole):
-            "\(LogError.hole(hole)). No other controller has them: put back a copy of the directory. To lose them, "
-                + "cut the file there (truncate -s \(hole.position) \(hole.path))"
-                + (hole.newerSegments > 0 ? " and remove the newer .log files beside it" : "")
+            "\(LogError.hole(hole)). No other controller has these records. Restore the directory "
+                + "from a backup. To discard the records instead, truncate the file "
+                + "(truncate -s \(hole.position) \(hole.path))"
+                + (hole.newerSegments > 0 ? " and delete the newer .log files next to it." : ".")
         case .tooNew(let path, let newness):
-            "\(path) was written by newer software: \(newness). Start this node with that software"
+            "\(path) was written by a newer version: \(newness). Start this node with that version."
         }
     }
 }
@@ -117,7 +118,7 @@ final class MetadataStore {
         }
         guard let found else { return .initial }
         let path = "\(directory)/quorum-state"
-        guard let text = found.utf8 else { throw .damaged(path: path, cause: "it is no text") }
+        guard let text = found.utf8 else { throw .damaged(path: path, cause: "the file is not valid UTF-8") }
         do throws(ElectionState.FileError) {
             return try ElectionState(decoding: text)
         } catch {
@@ -178,7 +179,7 @@ extension MetadataStore {
         guard let reader = try files.open(id) else {
             throw .file(
                 FileError(
-                    .notFound, operation: "open", path: files.path(id), reason: "it was removed"))
+                    .notFound, operation: "open", path: files.path(id), reason: "the file was deleted"))
         }
         return reader
     }
@@ -211,7 +212,7 @@ extension MetadataStore {
     }
 
     func writeDownload(_ bytes: SharedBytes, at position: Int64) throws(LogError) {
-        precondition(position == download?.size, "the mind asks for one slice after the other")
+        precondition(position == download?.size, "snapshot chunks must be written in order")
         roomWanted = position + Int64(bytes.count)
         _ = try backed { () throws(LogError) in try download?.append(bytes) }
     }
@@ -223,7 +224,7 @@ extension MetadataStore {
             guard free < roomWanted else { return }
             throw FileError(
                 .noSpace, operation: "write", path: directory,
-                reason: "\(free) bytes are free, and \(roomWanted) wanted for a snapshot")
+                reason: "\(free) bytes are free, but the snapshot needs \(roomWanted)")
         } catch {
             throw .file(error)
         }
@@ -239,7 +240,7 @@ extension MetadataStore {
 
     /// Ends a completed download and returns its writer.
     func finishDownload() -> SnapshotWriter {
-        guard let received = download else { preconditionFailure("what is installed was received") }
+        guard let received = download else { preconditionFailure("no snapshot download is in progress") }
         download = nil
         return received
     }

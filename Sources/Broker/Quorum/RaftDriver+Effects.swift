@@ -78,13 +78,13 @@ extension RaftDriver {
 
     /// Deletes the data loss marker after this replica has recovered all committed records.
     private func forgetForgetting() {
-        node.log.info("metadataIsWholeAgain", ["logEnd": store.log.logEndOffset.rawValue])
+        node.log.info("metadataLogRecovered", ["logEnd": store.log.logEndOffset.rawValue])
         flusher.perform { [mark = store.forgotten, log = node.log] in
             do throws(FileError) {
                 try mark.remove()
             } catch {
                 // This is safe. After a restart the node merely catches up again before it votes.
-                log.warn("markNotRemoved", ["path": mark.path, "cause": error])
+                log.warn("dataLossMarkerDeleteFailed", ["path": mark.path, "cause": error])
             }
         }
     }
@@ -126,7 +126,7 @@ extension RaftDriver {
             let run = try write([batch])
             handleFirst { raft, now, effects in raft.appended(run, now: now, &effects) }
         } catch  where error.isNoSpace {
-            node.log.warn("votersNotWritten", ["cause": "\(error)"])
+            node.log.warn("votersWriteFailed", ["cause": "\(error)"])
             handleFirst { raft, now, effects in raft.votersNotAppended(now: now, &effects) }
         } catch {
             fail("\(error)")
@@ -151,7 +151,7 @@ extension RaftDriver {
             handleFirst { raft, now, effects in raft.appended(run, now: now, &effects) }
         } catch .unexpectedOffset, .epochGoesBack, .corruptBatch, .batchTooLarge {
             // The leader sent invalid data. The disk is healthy, and nothing was written.
-            refuseFetched("the log refused what the leader sent")
+            refuseFetched("the leader sent batches that the log cannot append")
         } catch  where error.isNoSpace {
             // The reserved space is exhausted too. The follower refetches the records until space is available.
             refuseFetched("\(error)")
@@ -177,12 +177,12 @@ extension RaftDriver {
     }
 
     private func refuseFetched(_ cause: String) {
-        node.log.warn("fetchedMetadataRefused", ["cause": cause])
+        node.log.warn("fetchedMetadataRejected", ["cause": cause])
         handleFirst { raft, now, effects in raft.fetchedRecordsRefused(now: now, &effects) }
     }
 
     private func truncate(to end: Offset) {
-        precondition(end >= toldEnd, "what was told is never taken back")
+        precondition(end >= toldEnd, "delivered records must never be truncated")
         node.log.info(
             "metadataTruncated",
             ["from": store.log.logEndOffset.rawValue, "to": end.rawValue])
@@ -229,7 +229,7 @@ extension RaftDriver {
                 ["term": term.rawValue, "known": known.rawValue, "claimed": claimed.rawValue])
         case .truncationBelowHighWatermark(let to, let highWatermark):
             node.log.error(
-                "truncationRefused",
+                "truncationRejected",
                 ["to": to.rawValue, "highWatermark": highWatermark.rawValue])
         case .snapshotBelowHighWatermark(let id, let highWatermark):
             node.log.error(

@@ -98,10 +98,10 @@ extension RaftDriver {
         }
         let address = "\(way.connection.host):\(way.connection.port)"
         let cause =
-            "\(address) is of another cluster than this node's, \(node.clusterID): all nodes of a cluster "
-            + "are formatted with the same --cluster-id"
+            "\(address) belongs to a different cluster. This node's cluster ID is \(node.clusterID). "
+                + "Format all nodes of a cluster with the same --cluster-id"
         guard strangers.updateValue(cause, forKey: way.peer) == nil else { return }
-        node.log.error("otherCluster", ["cause": cause])
+        node.log.error("clusterIDMismatch", ["cause": cause])
     }
 
     /// A description of a cluster ID mismatch with a peer, or nil if there is none.
@@ -157,7 +157,7 @@ extension RaftDriver {
 
     func reply(_ token: Raft.RequestToken, _ response: Raft.Response, _ bytes: SharedBytes) {
         guard let answer = replies.removeValue(forKey: token) else {
-            preconditionFailure("the mind answers each request once")
+            preconditionFailure("Raft must respond to each request exactly once")
         }
         answer(response, bytes)
     }

@@ -52,7 +52,7 @@ extension RaftDriver {
             throw .damaged(
                 path: store.directory,
                 cause:
-                    "the log begins at \(log.logStartOffset.rawValue) and no snapshot reaches up to it"
+                    "the log starts at \(log.logStartOffset.rawValue), and no snapshot covers the earlier offsets"
             )
         }
         guard let last = made.last else { return }

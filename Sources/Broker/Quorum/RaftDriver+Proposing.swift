@@ -28,8 +28,8 @@ extension RaftDriver {
         _ records: [MetadataRecord], versions: RecordVersions = .newest, in term: Term
     ) throws(ProposeError) -> Offset {
         guard !isSuspended, !isStopped, raft.isLeader, raft.term == term else { throw .notLeader }
-        precondition(!isRunning, "the application is called only when nothing is left to perform")
-        precondition(!records.isEmpty, "an append brings something")
+        precondition(!isRunning, "the listener must not append while effects are running")
+        precondition(!records.isEmpty, "an append must contain records")
         let batches: [SharedBytes]
         do throws(EncodeError) {
             batches = try MetadataBatches.encode(
@@ -70,11 +70,11 @@ extension RaftDriver {
         }
         do throws(MetadataBatchError) {
             guard let run = try MetadataBatches.run(of: views) else {
-                preconditionFailure("an append brings something")
+                preconditionFailure("an append must contain records")
             }
             return run
         } catch {
-            preconditionFailure("batches made here can be read: \(error)")
+            preconditionFailure("a locally encoded batch is invalid: \(error)")
         }
     }
 
@@ -94,7 +94,7 @@ extension RaftDriver: RecordLog {
 
     func raiseKRaftVersion(to level: Int16) -> Result<Offset, ControllerError> {
         guard !isSuspended, !isStopped else { return .failure(ControllerDriver.notController) }
-        precondition(!isRunning, "the application is called only when nothing is left to perform")
+        precondition(!isRunning, "the listener must not append while effects are running")
         if let refusal = raft.refusalOfUpgrade(to: level) {
             return .failure(ControllerError(refusal.error, refusal.message ?? refusal.error.name))
         }
@@ -102,7 +102,7 @@ extension RaftDriver: RecordLog {
             raft.raiseKRaftVersion(to: level, now: now, &effects)
         }
         guard raft.log.voters.kraftVersion == level else {
-            return .failure(ControllerError(.kafkaStorageError, "The metadata log takes nothing"))
+            return .failure(ControllerError(.kafkaStorageError, "The metadata log could not be written."))
         }
         return .success(store.log.logEndOffset - 1)
     }
@@ -113,7 +113,7 @@ extension RaftDriver: RecordLog {
         do throws(ProposeError) {
             return try propose(records, versions: versions, in: term)
         } catch {
-            node.log.info("recordsNotAppended", ["cause": "\(error)"])
+            node.log.info("metadataAppendFailed", ["cause": "\(error)"])
             return nil
         }
     }

@@ -24,7 +24,7 @@ extension RaftDriver {
                     bytes = try reader.read(at: range.lowerBound, count: range.count)
                 }
             } catch {
-                log.warn("snapshotNotRead", ["snapshot": files.path(response.id), "cause": error])
+                log.warn("snapshotReadFailed", ["snapshot": files.path(response.id), "cause": error])
             }
             let read = bytes
             bound.post { $0.give(read, token, response) }
@@ -55,7 +55,7 @@ extension RaftDriver {
                 try store.writeDownload(bytes, at: position)
             case .abandonSnapshot: try store.abandonDownload()
             case .installSnapshot: if store.isDownloading { install() }
-            default: preconditionFailure("only snapshots come here")
+            default: preconditionFailure("expected a snapshot effect")
             }
         } catch  where error.isNoSpace {
             giveUpDownload(error)
@@ -77,7 +77,7 @@ extension RaftDriver {
     /// Rejects the download. The follower fetches the snapshot again after a backoff.
     private func refuse(_ cause: String) {
         node.log.write(
-            .warn, "snapshotRefused", peer: store.directory,
+            .warn, "snapshotRejected", peer: store.directory,
             ["directory": store.directory, "cause": cause])
         handleFirst { raft, now, effects in raft.snapshotRefused(now: now, &effects) }
     }
@@ -120,7 +120,7 @@ extension RaftDriver {
             handleFirst { raft, now, effects in
                 raft.snapshotInstalled(file, membership: membership, now: now, &effects)
             }
-        case .failure(.damaged(let path, let cause)): refuse("\(path) is damaged: \(cause)")
+        case .failure(.damaged(let path, let cause)): refuse("\(path) is corrupt: \(cause)")
         case .failure(.log(let error)) where error.isNoSpace: refuse("\(error)")
         case .failure(let error):
             fail("\(error)")

@@ -41,7 +41,7 @@ extension RaftDriver: SnapshotStore {
     ) {
         let id = OffsetAndEpoch(
             offset: position.lastOffset.next, epoch: LeaderEpoch(position.term.rawValue))
-        precondition(id.offset <= toldEnd, "a snapshot holds what was told")
+        precondition(id.offset <= toldEnd, "a snapshot must contain only delivered records")
         let membership = raft.log.voters.membership(before: id.offset)
         let known = raft.log.snapshots
         let files = store.files
@@ -91,7 +91,7 @@ extension RaftDriver: SnapshotStore {
         switch outcome {
         case .failure(let error):
             // This is not fatal. The log still has all records, and the snapshot is retried.
-            node.log.error("snapshotNotWritten", ["directory": store.directory, "cause": error])
+            node.log.error("snapshotWriteFailed", ["directory": store.directory, "cause": error])
             done(false)
         case .success(let written):
             let file = written.file
@@ -146,7 +146,7 @@ extension RaftDriver: SnapshotStore {
                 }
             } catch {
                 // The files are found again at the next startup. Until then they only use disk space.
-                log.warn("oldMetadataNotRemoved", ["cause": error])
+                log.warn("oldMetadataDeleteFailed", ["cause": error])
             }
         }
         return true

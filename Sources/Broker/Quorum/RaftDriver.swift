@@ -273,7 +273,7 @@ final class RaftDriver {
                 guard let last = told.last else { throw .malformed(toldEnd) }
                 if let newness = told.lazy.compactMap({ FormatCheck.newness(of: $0.records) }).first
                 {
-                    return fail("the metadata is that of newer software: \(newness)")
+                    return fail("the metadata was written by a newer version: \(newness)")
                 }
                 toldEnd = last.position.lastOffset.next
                 listener?.committed(told)

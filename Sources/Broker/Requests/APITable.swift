@@ -32,7 +32,7 @@ struct APITable: Sendable {
         self.entries = entries.sorted { $0.key.rawValue < $1.key.rawValue }
         var index = [Int](repeating: -1, count: 128)
         for (position, entry) in self.entries.enumerated() {
-            precondition(index[Int(entry.key.rawValue)] < 0, "an API stands in the table once")
+            precondition(index[Int(entry.key.rawValue)] < 0, "An API appears twice in the table.")
             index[Int(entry.key.rawValue)] = position
         }
         byKey = index

@@ -77,10 +77,11 @@ extension ClientConnection {
         }
         server.connections.requestRefused()
         server.shard.node.log.write(
-            .warn, "requestNotFinished", peer: PeerAddress.host(of: peer),
+            .warn, "partialRequestTimedOut", peer: PeerAddress.host(of: peer),
             [
                 "peer": peer, "bytes": arrival.byteCount,
-                "cause": "it takes too long while other requests wait for memory",
+                "cause": "The client did not finish sending the request in time, and other "
+                    + "requests are waiting for its memory.",
             ])
         close()
     }

@@ -249,9 +249,9 @@ final class ClientConnection: ConnectionHandler {
             exchange.header.apiKey, isFollower: isFollowers && exchange.header.apiKey == .fetch,
             took: connection.loop.clock - exchange.receivedAt, at: connection.loop.now)
         guard !isClosed else { return }
-        precondition(slot >= firstSlot, "a request is answered once")
+        precondition(slot >= firstSlot, "A request was completed twice.")
         let index = Int(slot - firstSlot)
-        precondition(slots[index] == nil, "a request is answered once")
+        precondition(slots[index] == nil, "A request was completed twice.")
         slots[index] = answer
         inFlightBytes -= exchange.frame.count + exchange.entryBytes
         if index == 0 { sendReady() } else { waitingBytes += answer.byteCount }

@@ -13,7 +13,7 @@ public final class Exchange: Sendable {
         /// A client connection. `slot` is the position of the response in the request order.
         case connection(LoopBound<ClientConnection>, slot: UInt64)
         /// The Envelope in which a broker forwarded the request (KIP-590). The closure receives the response without
-        /// its length prefix, or nil if the handler asked to close the connection.
+        /// its length prefix, or nil if the handler closed the connection.
         case envelope(@Sendable (SharedBytes?) -> Void)
     }
 
@@ -192,7 +192,7 @@ public final class Exchange: Sendable {
 
     /// Returns NOT_CONTROLLER to the broker that forwarded the request, so that it retries at the active controller.
     func redirect() {
-        guard let redirected else { preconditionFailure("only forwarded requests are redirected") }
+        guard let redirected else { preconditionFailure("The request was not forwarded.") }
         redirected()
     }
 
@@ -217,7 +217,7 @@ public final class Exchange: Sendable {
                 wrap(nil)
                 return
             }
-            precondition(pieces.count == 1, "a forwarded answer is one frame")
+            precondition(pieces.count == 1, "A forwarded response must be one buffer.")
             wrap(frame.suffix(from: 4))
         }
     }

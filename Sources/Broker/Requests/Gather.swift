@@ -14,7 +14,7 @@ final class Gather<Answer> {
     }
 
     func take(_ index: Int, _ answer: Answer) {
-        precondition(answers[index] == nil, "what was asked once is answered once")
+        precondition(answers[index] == nil, "A result was recorded twice for the same index.")
         answers[index] = answer
         missing -= 1
         if missing == 0 { finish(answers.compactMap { $0 }) }

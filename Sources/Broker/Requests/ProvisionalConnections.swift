@@ -3,7 +3,7 @@ internal import Model
 internal import Ports
 internal import Wire
 
-/// Why a broker rejected a connection: the `reason` label of `martlet_connections_refused_total`.
+/// The reason for rejecting a connection, and the `reason` label of `martlet_connections_refused_total`.
 enum ConnectionRejection: String, CaseIterable, Sendable {
     case connectionLimit = "connection_limit"
     case creationRate = "connection_creation_rate"
@@ -13,8 +13,8 @@ enum ConnectionRejection: String, CaseIterable, Sendable {
     /// The cause for the log.
     var cause: String {
         switch self {
-        case .connectionLimit: "max.connections or max.connections.per.ip"
-        case .creationRate: "connection_creation_rate"
+        case .connectionLimit: "The connection exceeds max.connections or max.connections.per.ip."
+        case .creationRate: "The client exceeds its connection_creation_rate quota."
         case .descriptors:
             "Most file descriptors are in use. Raise the limit (ulimit -n) or set max.connections.per.ip."
         case .tlsHandshake: "The TLS handshake failed."

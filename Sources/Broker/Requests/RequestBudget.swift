@@ -40,7 +40,7 @@ final class RequestBudget: Sendable {
     private let state = Mutex(State())
 
     init(limit: Int) {
-        precondition(limit > 0, "a limit of nothing would stop the node")
+        precondition(limit > 0, "The request budget must be positive.")
         self.limit = limit
     }
 
@@ -54,7 +54,7 @@ final class RequestBudget: Sendable {
     /// Releases `count` bytes and resumes the next waiting connection if usage is below the limit.
     func give(_ count: Int) {
         state.withLock { state in
-            precondition(state.used >= count, "no more is given back than was taken")
+            precondition(state.used >= count, "More bytes were released than were acquired.")
             state.used -= count
         }
         letNextIn()

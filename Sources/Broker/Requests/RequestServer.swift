@@ -102,14 +102,14 @@ final class RequestServer {
         connections.requestRefused()
         if case .malformedBody(_, .tooManyElements) = error { metrics.limitReached(.entries) }
         shard.node.log.write(
-            .warn, "requestRefused", peer: PeerAddress.host(of: peer),
+            .warn, "requestRejected", peer: PeerAddress.host(of: peer),
             ["peer": peer, "listener": listener.name, "cause": error.explanation])
     }
 
     /// Logs that the response to a request could not be encoded.
     func responseNotEncoded(to header: RequestHeader, _ error: EncodeError, peer: String) {
         shard.node.log.write(
-            .error, "responseNotEncoded", peer: PeerAddress.host(of: peer),
+            .error, "responseEncodingFailed", peer: PeerAddress.host(of: peer),
             [
                 "peer": peer, "listener": listener.name,
                 "request": "\(header.apiKey) v\(header.requestApiVersion)", "cause": "\(error)",
@@ -142,7 +142,7 @@ final class RequestServer {
         case .failed(let error) where error.kind == .insecure:
             connections.connectionRefused(.tlsHandshake)
             shard.node.log.write(
-                .warn, "notEncrypted", peer: PeerAddress.host(of: connection.peer),
+                .warn, "tlsHandshakeFailed", peer: PeerAddress.host(of: connection.peer),
                 ["peer": connection.peer, "listener": listener.name, "cause": error.reason])
         case .closedByPeer, .failed, .closedLocally, .idle:
             break
@@ -204,15 +204,18 @@ enum InvalidFrame {
     static func guess(_ length: Int64, ofStranger isStranger: Bool) -> String {
         let bytes = (0..<4).map { UInt8(truncatingIfNeeded: length >> (24 - 8 * $0)) }
         if bytes[0] == 0x16, bytes[1] == 0x03 {
-            return "a TLS hello; this listener is PLAINTEXT, check the client's security.protocol"
+            return "The client sent a TLS hello, but this listener is PLAINTEXT. "
+                + "Check the client's security.protocol."
         }
         if ["GET ", "POST", "HEAD", "PUT "].contains(String(decoding: bytes, as: UTF8.self)) {
-            return "an HTTP request; metrics are served on http.listener"
+            return "The client sent an HTTP request. Use http.listener for metrics."
         }
-        if bytes[0] == 0x15, bytes[1] == 0x03 { return "a TLS alert; this listener is PLAINTEXT" }
-        if length < 0 { return "a negative length: the peer does not speak Kafka's protocol" }
-        return "longer than "
-            + (isStranger ? "sasl.server.max.receive.size" : "socket.request.max.bytes")
+        if bytes[0] == 0x15, bytes[1] == 0x03 {
+            return "The client sent a TLS alert, but this listener is PLAINTEXT."
+        }
+        if length < 0 { return "The length is negative. The peer does not use the Kafka protocol." }
+        return "The request is larger than "
+            + (isStranger ? "sasl.server.max.receive.size." : "socket.request.max.bytes.")
     }
 }
 
@@ -226,9 +229,9 @@ extension RequestError {
                 + "entries for the length of its names. Split it into smaller requests."
         case .malformedBody(let api, let error): "malformed \(api) request: \(error)"
         case .namelessSubject(let subject):
-            "ssl.principal.mapping.rules has no name for the certificate of \(subject)"
+            "No rule in ssl.principal.mapping.rules matches the certificate subject \(subject)."
         case .unknownAPI(let key): "unknown API key \(key)"
-        case .notServed(let api, let version): "\(api) v\(version) is not served here"
+        case .notServed(let api, let version): "This listener does not support \(api) v\(version)."
         }
     }
 }

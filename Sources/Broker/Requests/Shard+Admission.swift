@@ -44,7 +44,7 @@ extension Shard {
     ) {
         metrics.network.listener(listener.name).connectionRefused(reason)
         node.log.write(
-            .warn, "connectionRefused", peer: PeerAddress.host(of: peer),
+            .warn, "connectionRejected", peer: PeerAddress.host(of: peer),
             ["peer": peer, "listener": listener.name, "cause": reason.cause])
     }
 }

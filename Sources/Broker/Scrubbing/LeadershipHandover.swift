@@ -67,10 +67,10 @@ final class LeadershipHandover {
     private func propose(_ successor: BrokerID) {
         guard let change = partition.leader?.handOver(to: successor) else { return end() }
         shard.node.log.info(
-            "leadershipOffered",
+            "leadershipTransferProposed",
             [
                 "partition": partition.name, "to": successor.rawValue,
-                "hole": offset.rawValue,
+                "corruptOffset": offset.rawValue,
             ])
         shard.propose(change, for: partition)
         timer = shard.loop.arm(at: shard.loop.now + Self.patience) { [weak self] in

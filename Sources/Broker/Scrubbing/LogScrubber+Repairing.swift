@@ -16,7 +16,7 @@ extension LogScrubber {
         }
         let isNews = damaged.insert(place(of: run)).inserted
         metrics.damaged(damaged.count)
-        if isNews { tell("segmentDamaged", run, damage, damage.reason) }
+        if isNews { tell("segmentCorrupt", run, damage, damage.reason) }
         guard damage.isInRecords else { return repair(run, damage, isNews: isNews) }
         partition.holeFound(Hole(from: damage.offset, to: damage.end))
         guard partition.leader != nil, partition.handover == nil else {
@@ -79,7 +79,7 @@ extension LogScrubber {
             shard.node.log.info(
                 "segmentRepaired", ["partition": partition.name, "file": damage.path])
         case .failed(let cause, let isLost):
-            if isNews { tell("segmentNotRepaired", run, damage, cause) }
+            if isNews { tell("segmentRepairFailed", run, damage, cause) }
             guard !isLost || !renew(run, damage) else { break }
             partition.holeIsLeft(at: damage.offset)
             // The leader changed during the repair, so another attempt may succeed.

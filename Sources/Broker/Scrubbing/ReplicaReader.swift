@@ -53,7 +53,7 @@ final class ReplicaReader {
         completion: @escaping (Result<SharedBytes, Refusal>) -> Void
     ) {
         guard let peer = lines.peer(of: replica) else {
-            return completion(.failure(Refusal("its address is not known", isPassing: true)))
+            return completion(.failure(Refusal("the replica's address is unknown", isPassing: true)))
         }
         peer.send(request(from: offset), versions: ReplicaFetcher.versions, timeout: Self.timeout) {
             [weak self] answer in
@@ -96,7 +96,7 @@ final class ReplicaReader {
             let error = told?.errorCode ?? response.errorCode
             guard error == .none else { return .failure(Refusal(error)) }
             guard let bytes = told?.records, !bytes.isEmpty else {
-                return .failure(Refusal("it has nothing"))
+                return .failure(Refusal("the replica returned no records"))
             }
             return .success(bytes)
         }

@@ -119,7 +119,7 @@ final class SegmentRepair {
             sources = Self.sources(for: partition)
         }
         guard let replica = sources.last else {
-            return give(up: "no other replica has it")
+            return give(up: "no other replica has the records")
         }
         reader.read(from: offset, at: replica) { [weak self] answer in
             switch answer {
@@ -166,7 +166,7 @@ final class SegmentRepair {
     /// Rules out `replica`. The next source continues from the same offset.
     private func refused(by replica: BrokerID, _ cause: String, from offset: Offset) {
         shard.node.log.warn(
-            "segmentNotSupplied",
+            "repairFetchFailed",
             [
                 "partition": partition.name, "replica": replica.rawValue,
                 "from": offset.rawValue, "cause": cause,
@@ -211,7 +211,7 @@ final class SegmentRepair {
                 try job.discard()
             } catch {
                 // The next startup deletes the leftover files.
-                log.warn("repairNotRemoved", ["directory": path, "cause": error])
+                log.warn("repairCleanupFailed", ["directory": path, "cause": error])
             }
         }
     }

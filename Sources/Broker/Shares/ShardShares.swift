@@ -25,7 +25,7 @@ final class ShardShares {
 
     // MARK: Members
 
-    /// Acquires available records for a member from `parts`, in order, up to the limits in `ask`.
+    /// Acquires available records for a member from `parts`, in order, up to the limits in the request.
     func give(_ parts: [SharePart], _ ask: ShareAsk) -> [(Int, ShareAnswer)] {
         shard.resetCopyAllowance()
         var ask = ask

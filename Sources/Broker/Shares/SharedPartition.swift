@@ -150,7 +150,7 @@ final class SharedPartition {
         // not current.
         let isPassing = error == .invalidRequest || error == .offsetNotAvailable
         shard.node.log.write(
-            isPassing ? .debug : .warn, "shareStateNotRead", peer: "groups",
+            isPassing ? .debug : .warn, "shareStateLoadFailed", peer: "groups",
             ["group": group, "partition": partition.name, "cause": error])
         guard !members.isEmpty else { return endIfUnused() }
         shard.loop.arm(at: loadAt) { [weak self] in self?.load() }

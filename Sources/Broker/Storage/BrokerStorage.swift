@@ -69,7 +69,7 @@ final class BrokerStorage: Sendable {
         guard let place = directories.firstIndex(where: { $0 === directory }) else { return }
         counts.withLock { counts in
             counts[place] += difference
-            precondition(counts[place] >= 0, "a replica leaves a directory once")
+            precondition(counts[place] >= 0, "a directory's replica count must not be negative")
         }
     }
 }

@@ -73,14 +73,14 @@ struct DirectoryCheck {
     ) throws(StartError) {
         guard let properties = found else {
             throw StartError(
-                "\(path) is not formatted (there is no \(path)/meta.properties): run `martlet "
-                    + "storage format -t CLUSTER_ID -c FILE`, with an id from `martlet storage "
-                    + "random-uuid`")
+                "\(path) is not formatted: \(path)/meta.properties does not exist. Run `martlet "
+                    + "storage format -t CLUSTER_ID -c FILE` with an ID from `martlet storage "
+                    + "random-uuid`.")
         }
         guard let cluster = properties.clusterID, let id = properties.directoryID else {
             throw StartError(
-                "\(path)/meta.properties has no cluster.id or directory.id: it is of a version "
-                    + "before KRaft, which cannot be taken over")
+                "\(path)/meta.properties has no cluster.id or directory.id. The directory "
+                    + "was written by a version before KRaft, which Martlet does not support.")
         }
         if identities.isEmpty { clusterID = cluster }
         if let fault = properties.mismatch(
@@ -90,8 +90,8 @@ struct DirectoryCheck {
         }
         if let twin = identities.first(where: { $0.id == id }) {
             throw StartError(
-                "\(path) and \(twin.path) have the same directory.id: one is a copy of the "
-                    + "other; take one of them out of log.dirs")
+                "\(path) and \(twin.path) have the same directory.id, so one is a copy of the "
+                    + "other. Remove one of them from log.dirs.")
         }
         identities.append(Identity(path: path, id: id))
     }

@@ -58,7 +58,7 @@ final class DirectoryLoad: Sendable {
         let isClean = contents.cleanShutdown != nil
         log.info(
             "logsFound",
-            ["directory": open.handle.path, "logs": count, "isCleanStop": isClean])
+            ["directory": open.handle.path, "logs": count, "isCleanShutdown": isClean])
         state.withLock { state in
             state.left.logs = count
             state.running = threads.count
@@ -97,7 +97,7 @@ final class DirectoryLoad: Sendable {
                 opened(name, made)
             } catch .oldFormat {
                 log.error(
-                    "logNotOpened", ["partition": name, "cause": LogError.oldFormat(path: path)])
+                    "logOpenFailed", ["partition": name, "cause": LogError.oldFormat(path: path)])
                 opened(name, nil)
             } catch {
                 state.withLock { $0.failure = $0.failure ?? error }
@@ -127,7 +127,7 @@ final class DirectoryLoad: Sendable {
         state.withLock { $0.recovered += 1 }
         let opening = opened.opening
         if let offset = opening.damageKept {
-            log.warn("damagedBatchKept", ["partition": name, "offset": offset.rawValue])
+            log.warn("corruptBatchKept", ["partition": name, "offset": offset.rawValue])
         }
         // Intact logs are only counted, because there may be thousands.
         guard opening.bytesCutOff > 0 || opening.segmentsRemoved > 0 else { return }

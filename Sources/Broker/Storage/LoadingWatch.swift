@@ -42,10 +42,10 @@ final class LoadingWatch {
                 continue
             }
             log.info(
-                "logsLeft",
+                "logsRemaining",
                 [
                     "directory": path, "logs": left.logs,
-                    "segmentsUnderWay": left.segments.reduce(0, +),
+                    "segmentsRemaining": left.segments.reduce(0, +),
                 ])
         }
         guard !isOver else { return }

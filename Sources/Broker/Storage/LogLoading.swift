@@ -75,7 +75,7 @@ final class LogLoading: Sendable {
         do throws(LogError) {
             try keepMark(of: open)
             let contents = try open.directory.takeContents()
-            for fault in contents.faults { log.warn("checkpointDamaged", ["cause": fault]) }
+            for fault in contents.faults { log.warn("checkpointCorrupt", ["cause": fault]) }
             for path in contents.ignored { log.warn("directoryIgnored", ["path": path]) }
             keepRowsOfTheGone(contents, open.handle)
             // Post the move markers now, so that the shards have them before they apply metadata.
@@ -171,7 +171,7 @@ final class LogLoading: Sendable {
             {
                 do throws(LogError) {
                     try setAside(
-                        name, in: open.handle, because: "another directory has that log too")
+                        name, in: open.handle, because: "another directory has a log of the same name")
                     all[id]?.logs.removeAll { $0.partition == name }
                 } catch {
                     failed(open, error)
@@ -196,7 +196,7 @@ final class LogLoading: Sendable {
             "strayLogKept",
             [
                 "partition": name, "path": path,
-                "cause": "it was never synced, and \(cause)",
+                "cause": "the log was never synced, and \(cause)",
             ])
     }
 
@@ -226,8 +226,8 @@ final class LogLoading: Sendable {
 
     /// Returns the error message for duplicate logs that an operator must resolve.
     static func fault(ofTwins name: TopicPartition, at paths: [String]) -> String {
-        "\(name) is in \(paths.joined(separator: " and in ")): keep the one that is complete, most "
-            + "likely that of the directory which did not fail, and move the other away"
+        "\(name) has duplicate logs in \(paths.joined(separator: " and in ")). Keep the complete "
+            + "one, which is usually in the directory that did not fail, and move the other away."
     }
 
     /// Promotes each future log that has no current log. Such a copy is complete, because the process crashed between
@@ -243,7 +243,7 @@ final class LogLoading: Sendable {
                 let target = open.handle.path(of: name)
                 try node.world.fileSystem.rename(path, to: target)
                 try node.world.fileSystem.syncDirectory(open.handle.path)
-                log.info("copyTakenForLog", ["partition": name, "path": target])
+                log.info("futureLogPromoted", ["partition": name, "path": target])
                 contents[id]?.logs.append((name, target))
                 // The old directory's checkpoint entries also apply to the copy.
                 let all = Array(contents.values)
@@ -314,7 +314,7 @@ final class LogLoading: Sendable {
         if opened.opening.hasLostSynced {
             state.withLock { $0.isDamaged = true }
             log.error(
-                "logDamaged",
+                "logCorrupt",
                 [
                     "partition": name, "logEnd": opened.logEndOffset.rawValue,
                     "synced": contents.recoveryPoints[name]?.rawValue ?? 0,
@@ -342,12 +342,12 @@ final class LogLoading: Sendable {
                 "replicaWithoutTopicID",
                 [
                     "path": open.handle.path(of: name),
-                    "remedy": "it has no partition.metadata and is left alone",
+                    "remedy": "The log has no partition.metadata file and is left in place.",
                 ])
         }
         do throws(LogError) {
             opened.letGo()
-            try setAside(name, in: open.handle, because: "nothing tells which topic it is of")
+            try setAside(name, in: open.handle, because: "it has no topic ID")
         } catch {
             failed(open, error)
         }
@@ -395,7 +395,7 @@ final class LogLoading: Sendable {
                             key: PartitionKey(id, name.partition), log: opened, directory: handle,
                             highWatermark: .zero, isFuture: true))
                 } catch {
-                    log.warn("copyNotOpened", ["path": path, "cause": error])
+                    log.warn("futureLogOpenFailed", ["path": path, "cause": error])
                 }
             }
         }

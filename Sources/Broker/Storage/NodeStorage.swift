@@ -57,7 +57,7 @@ final class NodeStorage {
         let reserve = try DiskReserve(in: path, on: fileSystem) {
             for handle in neighbours where handle.noteFull() {
                 log.error(
-                    "diskFull", ["directory": handle.path, "cause": "no room for the metadata log"])
+                    "diskFull", ["directory": handle.path, "cause": "no free space for the metadata log"])
             }
         }
         home.handle.reserve = reserve
@@ -82,7 +82,7 @@ final class NodeStorage {
             let home = checked.directories.first(where: {
                 $0.directory.path == configuration.metadataDirectory
             })
-        else { preconditionFailure("a node does not start without its metadata directory") }
+        else { preconditionFailure("the validated directories must include the metadata directory") }
         do throws(FileError) {
             try keepRoom(in: home, checked.directories.map(\.handle), world.fileSystem, log)
         } catch {
@@ -98,7 +98,7 @@ final class NodeStorage {
                 // A torn last write is normal after a power loss. Anything more is corruption, which a controller can
                 // repair from the other controllers if there are any.
                 log.warn(
-                    "metadataLogCut",
+                    "metadataLogTailTruncated",
                     [
                         "logEnd": metadata.log.logEndOffset.rawValue,
                         "bytesCutOff": opening.bytesCutOff,
@@ -108,7 +108,7 @@ final class NodeStorage {
             }
             if metadata.forgotten.isThere, configuration.isController {
                 log.warn(
-                    "metadataForgotten",
+                    "metadataLogDataLost",
                     [
                         "logEnd": metadata.log.logEndOffset.rawValue,
                         "cause": metadata.forgotten.meaning,

@@ -33,10 +33,10 @@ final class SpaceWatch {
         handle.background.perform {
             do throws(FileError) {
                 guard try handle.lookForRoom(on: fileSystem) else { return }
-                log.info("diskHasRoom", ["directory": handle.path])
+                log.info("diskSpaceAvailable", ["directory": handle.path])
             } catch {
                 log.write(
-                    .warn, "diskNotMeasured", peer: handle.path,
+                    .warn, "freeSpaceCheckFailed", peer: handle.path,
                     ["directory": handle.path, "cause": error])
             }
         }

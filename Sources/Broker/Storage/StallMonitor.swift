@@ -7,7 +7,7 @@ internal import Telemetry
 /// metadata loop.
 ///
 /// A stall is temporary: the directory stays online, and no sync is assumed to have succeeded before it returns. If
-/// the broker as a whole cannot work, it asks the controller to fence it. If other directories are healthy, only the
+/// the broker as a whole cannot work, it requests to be fenced. If other directories are healthy, only the
 /// replicas in the stalled one leave their ISRs. See decision 0078.
 final class StallMonitor {
     static let interval = Duration.seconds(1)

@@ -203,7 +203,7 @@ final class Upkeep {
 
     private func notWritten(_ open: OpenDirectory, _ error: FileError) {
         guard error.kind == .noSpace else {
-            failed(open, "checkpointNotWritten", "\(error)")
+            failed(open, "checkpointWriteFailed", "\(error)")
             return
         }
         guard open.handle.noteFull() else { return }
@@ -275,7 +275,7 @@ final class Upkeep {
                     try open.directory.markCleanShutdown(brokerEpoch: epoch)
                 } catch {
                     node.log.error(
-                        "notClosedCleanly", ["directory": open.handle.path, "cause": error])
+                        "cleanShutdownFailed", ["directory": open.handle.path, "cause": error])
                 }
             }
         }

@@ -13,7 +13,7 @@ extension Admin {
             patternTypeFilter: filter.pattern.rawValue, principalFilter: filter.principal,
             hostFilter: filter.host, operation: filter.operation.rawValue,
             permissionType: filter.permission.rawValue)
-        let resources = try await retrying("listing access rules") {
+        let resources = try await retrying("listing ACLs") {
             left throws(ClientError) -> [DescribeAclsResponse.DescribeAclsResource] in
             let answer = try await ask(request, within: left).message
             try answer.errorCode.check(answer.errorMessage)
@@ -40,7 +40,7 @@ extension Admin {
                     host: $0.host, operation: $0.operation.rawValue,
                     permissionType: $0.permission.rawValue)
             })
-        try await retrying("adding access rules") { left throws(ClientError) -> Void in
+        try await retrying("creating ACLs") { left throws(ClientError) -> Void in
             let answer = try await ask(request, of: .controller, within: left).message
             for result in answer.results { try result.errorCode.check(result.errorMessage) }
         }
@@ -58,7 +58,7 @@ extension Admin {
                     hostFilter: filter.host, operation: filter.operation.rawValue,
                     permissionType: filter.permission.rawValue)
             })
-        let removed = try await retrying("removing access rules") {
+        let removed = try await retrying("deleting ACLs") {
             left throws(ClientError) -> [DeleteAclsResponse.DeleteAclsMatchingAcl] in
             let answer = try await ask(request, of: .controller, within: left).message
             for result in answer.filterResults {

@@ -50,7 +50,7 @@ extension Admin {
             ).message
             try answer.errorCode.check(answer.errorMessage)
             guard let result = answer.topics.first?.partitions.first else {
-                throw .refused(.unknownServerError, message: "the answer describes no quorum")
+                throw .refused(.unknownServerError, message: "The response contains no quorum.")
             }
             try result.errorCode.check(result.errorMessage)
             return Self.quorum(result, nodes: answer.nodes)

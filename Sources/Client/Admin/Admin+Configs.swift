@@ -78,7 +78,7 @@ extension Admin {
         request.includeSynonyms = true
         let answer = try await ask(request, of: destination(for: resource), within: left).message
         guard let result = answer.results.first else {
-            throw .refused(.unknownServerError, message: "the answer describes nothing")
+            throw .refused(.unknownServerError, message: "The response contains no resource.")
         }
         try result.errorCode.check(result.errorMessage)
         return result.configs.map { config in

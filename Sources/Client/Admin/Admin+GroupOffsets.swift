@@ -20,7 +20,7 @@ extension Admin {
             let answer = try await ask(asked, of: .node(node.id), versions: 8...9, within: left)
                 .message
             guard let found = answer.groups.first else {
-                throw .refused(.unknownServerError, message: "the answer names no group")
+                throw .refused(.unknownServerError, message: "The response contains no group.")
             }
             try found.errorCode.check()
             for topic in found.topics {

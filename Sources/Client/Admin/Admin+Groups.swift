@@ -115,7 +115,7 @@ extension Admin {
         request.unknownTaggedFields = question
         let answer = try await ask(request, of: .node(node.id), within: left).message
         guard let group = answer.groups.first else {
-            throw .refused(.unknownServerError, message: "the answer describes nothing")
+            throw .refused(.unknownServerError, message: "The response contains no group.")
         }
         try group.errorCode.check(group.errorMessage)
         // Before version 6, brokers report a nonexistent group as `Dead`.
@@ -197,7 +197,7 @@ extension GroupRebalance {
     ) throws(ClientError) -> [GroupRebalance] {
         let history: GroupHistory?
         do { history = try GroupHistory(in: fields) } catch {
-            throw .refused(.unknownServerError, message: "the history cannot be read: \(error)")
+            throw .refused(.unknownServerError, message: "Malformed rebalance history: \(error)")
         }
         return (history?.rebalances ?? []).map { told in
             GroupRebalance(

@@ -41,7 +41,7 @@ extension Admin {
         request.topics = [topic]
         let answer = try await ask(request, of: .node(broker), within: limit).message
         guard let found = answer.topics.first?.partitions.first else {
-            throw .refused(.unknownServerError, message: "the answer tells of no partition")
+            throw .refused(.unknownServerError, message: "The response contains no partition.")
         }
         try found.errorCode.check()
         return Offset(found.offset)
@@ -73,7 +73,7 @@ extension Admin {
         ).message
         try answer.errorCode.check()
         guard let found = answer.responses.first?.partitions.first else {
-            throw .refused(.unknownServerError, message: "the answer tells of no partition")
+            throw .refused(.unknownServerError, message: "The response contains no partition.")
         }
         try found.errorCode.check()
         var batches: [RecordBatchView] = []

@@ -31,7 +31,7 @@ extension Admin {
             node, left throws(ClientError) -> GroupDescription in
             let answer = try await ask(asked, of: .node(node.id), within: left).message
             guard let group = answer.groups.first else {
-                throw .refused(.unknownServerError, message: "the answer describes nothing")
+                throw .refused(.unknownServerError, message: "The response contains no group.")
             }
             try group.errorCode.check(group.errorMessage)
             let members = group.members.map { member in
@@ -64,7 +64,7 @@ extension Admin {
             node, left throws(ClientError) -> [TopicPartition: ShareOffset] in
             let answer = try await ask(asked, of: .node(node.id), within: left).message
             guard let group = answer.groups.first else {
-                throw .refused(.unknownServerError, message: "the answer names no group")
+                throw .refused(.unknownServerError, message: "The response contains no group.")
             }
             try group.errorCode.check(group.errorMessage)
             var found: [TopicPartition: ShareOffset] = [:]

@@ -17,7 +17,7 @@ extension Admin {
                 node, left throws(ClientError) -> StreamsGroupDescription in
                 let answer = try await ask(asked, of: .node(node.id), within: left).message
                 guard let group = answer.groups.first else {
-                    throw .refused(.unknownServerError, message: "the answer describes nothing")
+                    throw .refused(.unknownServerError, message: "The response contains no group.")
                 }
                 try group.errorCode.check(group.errorMessage)
                 return StreamsGroupDescription(group, coordinator: node)

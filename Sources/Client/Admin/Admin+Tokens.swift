@@ -69,7 +69,7 @@ extension Admin {
     ) async throws(ClientError) -> Timestamp {
         let request = ExpireDelegationTokenRequest(
             hmac: hmac, expiryTimePeriodMs: period?.inMilliseconds ?? -1)
-        return try await retrying("ending a delegation token") { left throws(ClientError) in
+        return try await retrying("expiring a delegation token") { left throws(ClientError) in
             let answer = try await ask(request, within: left).message
             try answer.errorCode.check()
             return Timestamp(answer.expiryTimestampMs)

@@ -148,7 +148,7 @@ extension Admin {
     func metadata(
         of names: [Identifier], makesMissing: Bool = false
     ) async throws(ClientError) -> MetadataResponse {
-        try await retrying("finding topics") {
+        try await retrying("fetching topic metadata") {
             left throws(ClientError) -> MetadataResponse in
             var request = MetadataRequest()
             request.topics = names.map { name in

@@ -45,7 +45,7 @@ extension Admin {
             request.transactionalIDs = [id]
             let answer = try await ask(request, of: .node(node.id), within: left).message
             guard let told = answer.transactionStates.first else {
-                throw .refused(.unknownServerError, message: "the answer describes nothing")
+                throw .refused(.unknownServerError, message: "The response contains no transaction.")
             }
             try told.errorCode.check()
             return TransactionDescription(
@@ -78,7 +78,7 @@ extension Admin {
         request.transactionalID = id
         request.transactionTimeoutMs = Int32(clamping: timeout.inMilliseconds)
         let asked = request
-        return try await atCoordinator(of: id, kind: .transaction, "beginning producer \(id)") {
+        return try await atCoordinator(of: id, kind: .transaction, "initializing producer \(id)") {
             node, left throws(ClientError) -> (id: ProducerID, epoch: Int16) in
             let answer = try await ask(asked, of: .node(node.id), within: left).message
             try answer.errorCode.check()
@@ -96,7 +96,7 @@ extension Admin {
         request.producerEpoch = producer.epoch
         request.committed = true
         let asked = request
-        return try await atCoordinator(of: id, kind: .transaction, "committing for \(id)") {
+        return try await atCoordinator(of: id, kind: .transaction, "committing transaction \(id)") {
             node, left throws(ClientError) -> (id: ProducerID, epoch: Int16) in
             let answer = try await ask(
                 asked, of: .node(node.id), versions: 5...5, within: left
@@ -136,7 +136,7 @@ extension Admin {
             request, of: .node(node), within: configuration.operationTimeout
         ).message
         guard let told = answer.topics.first?.partitions.first else {
-            throw .refused(.unknownServerError, message: "the answer tells of no partition")
+            throw .refused(.unknownServerError, message: "The response contains no partition.")
         }
         try told.errorCode.check(told.errorMessage)
         return told.activeProducers.map { producer in

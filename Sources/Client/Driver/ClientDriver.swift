@@ -361,11 +361,11 @@ extension CloseReason {
         switch self {
         case .closedByPeer: "the server closed the connection"
         case .failed(let error): error.reason
-        case .closedLocally: "closed here"
+        case .closedLocally: "the client closed the connection"
         case .invalidFrame(let length) where length >> 16 == 0x1503:
-            "its listener is encrypted: security.protocol must be SSL or SASL_SSL"
-        case .invalidFrame(let length): "an answer of \(length) bytes, more than is allowed"
-        case .idle: "idle for too long"
+            "the server's listener uses TLS. Set security.protocol to SSL or SASL_SSL"
+        case .invalidFrame(let length): "a response of \(length) bytes exceeds the size limit"
+        case .idle: "the idle timeout expired"
         }
     }
 }

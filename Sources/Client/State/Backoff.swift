@@ -8,7 +8,7 @@ struct Backoff: Hashable, Sendable {
 
     /// Returns the backoff after `failures` failed attempts. `failures` must be at least 1.
     func pause(after failures: Int, using random: inout PRNG) -> Duration {
-        precondition(failures > 0, "a pause follows a failure")
+        precondition(failures > 0, "a backoff requires at least one failure")
         let doublings = min(failures - 1, 20)
         let whole = min(first.inNanoseconds << Int64(doublings), most.inNanoseconds)
         let fifth = max(whole / 5, 1)

@@ -31,7 +31,7 @@ extension ClientCore {
                     question, membership: membership, version: version, body: body,
                     network: &network, metadata: &metadata, now: now)
             case .metadata, .call, .initProducerID, .produce, .fetch, .listOffsets, .group:
-                preconditionFailure("others answer for themselves")
+                preconditionFailure("the request does not belong to the share consumer")
             }
         }
     }
@@ -44,7 +44,7 @@ extension ClientCore {
             case .shareGroup(let question, let membership):
                 share.failed(question, membership: membership, error, network: network, now: now)
             case .metadata, .call, .initProducerID, .produce, .fetch, .listOffsets, .group:
-                preconditionFailure("others answer for themselves")
+                preconditionFailure("the request does not belong to the share consumer")
             }
         }
     }

@@ -25,7 +25,7 @@ extension ClientCore {
         _ record: ProducerRecord, token: UInt64, now: Instant, wallTime: Timestamp
     ) throws(ClientError) -> AppendOutcome {
         guard !isClosed else { throw .closed }
-        precondition(producer != nil, "a client without a producer sends no records")
+        precondition(producer != nil, "send requires a producer configuration")
         return try producer?.append(
             record, token: token, metadata: &metadata, now: now, wallTime: wallTime)
             ?? .bufferFull

@@ -3,34 +3,34 @@ extension Settings {
     static let cleaner: [Setting] = [
         .long(
             "log.cleaner.backoff.ms", 15_000, valid: .atLeast(0), update: .clusterWide,
-            "Pause of a cleaner that finds nothing to do."),
+            "Time that the log cleaner waits when there are no logs to compact."),
         .long(
             "log.cleaner.dedupe.buffer.size", 134_217_728, update: .clusterWide,
-            "Memory for the cleaners' maps of keys."),
+            "Total memory for the log cleaner's offset maps, in bytes."),
         .long(
             "log.cleaner.delete.retention.ms", 86_400_000, valid: .atLeast(0), update: .clusterWide,
-            "How long a compacted log keeps its tombstones."),
+            "How long a compacted log retains tombstones."),
         .boolean("log.cleaner.enable", true, "Whether logs are compacted."),
         .double(
             "log.cleaner.io.buffer.load.factor", 0.9, update: .clusterWide,
-            "How full a cleaner's map of keys may become."),
+            "Maximum load factor of the log cleaner's offset map."),
         .int(
             "log.cleaner.io.buffer.size", 524_288, valid: .atLeast(0), update: .clusterWide,
-            "Memory for the cleaners' reading and writing."),
+            "Total memory for the log cleaner's I/O buffers, in bytes."),
         .double(
             "log.cleaner.io.max.bytes.per.second", .greatestFiniteMagnitude, update: .clusterWide,
-            "Bytes a second that cleaners read and write."),
+            "Maximum combined read and write rate of the log cleaner."),
         .long(
             "log.cleaner.max.compaction.lag.ms", .max, valid: .atLeast(1), update: .clusterWide,
-            "A record is compacted at the latest after so long."),
+            "Maximum time that a record stays ineligible for compaction."),
         .double(
             "log.cleaner.min.cleanable.ratio", 0.5, valid: .fraction(0...1), update: .clusterWide,
-            "Share of a log that must be uncompacted before it is compacted."),
+            "Minimum ratio of dirty bytes to total bytes at which a log is compacted."),
         .long(
             "log.cleaner.min.compaction.lag.ms", 0, valid: .atLeast(0), update: .clusterWide,
-            "A record is compacted at the earliest after so long."),
+            "Minimum time that a record stays uncompacted."),
         .int(
             "log.cleaner.threads", 1, valid: .atLeast(0), update: .clusterWide,
-            "Cleaners at work at once."),
+            "Maximum number of concurrent compactions."),
     ]
 }

@@ -3,56 +3,62 @@ extension Settings {
     static let log: [Setting] = [
         .className(
             "alter.config.policy.class.name", nil,
-            "Class that may refuse a change of configuration."),
+            "Policy class that validates configuration changes."),
         .boolean(
-            "auto.create.topics.enable", true, "Whether a topic that a client asks for is made."),
+            "auto.create.topics.enable", true,
+            "Whether an unknown topic is created automatically when a client requests it."),
         .list(
             "cordoned.log.dirs", "", update: .perBroker,
-            "Directories that get no new replicas; * for all. Accepted, without effect."),
-        .className("create.topic.policy.class.name", nil, "Class that may refuse a new topic."),
+            "Log directories that receive no new replicas, or * for all. Accepted, but has "
+                + "no effect."),
+        .className("create.topic.policy.class.name", nil,
+            "Policy class that validates new topics."),
         .list(
             "log.cleanup.policy", "delete",
             valid: .listOf(["compact", "delete"], mayBeEmpty: true),
             update: .clusterWide,
-            "What happens to old data: delete, compact, both, or nothing where it is empty."),
+            "Cleanup policy for old segments: delete, compact or both. An empty list retains "
+                + "all data."),
         .list("log.dir", "/tmp/kafka-logs", "A data directory, used when log.dirs is not set."),
         .long(
             "log.dir.failure.timeout.ms", 30_000, valid: .atLeast(1),
-            "A broker that cannot report a failed directory for so long stops."),
+            "Time after which a broker shuts down if it cannot report a failed log directory."),
         .list("log.dirs", nil, synonyms: ["log.dir"], "Data directories."),
         .boolean(
             "log.flush.before.ack", true, update: .clusterWide,
-            "Martlet's own: acks=all answers only when the record is on disk at every in-sync replica."
+            "Martlet only. Whether an acks=all request is acknowledged only after every "
+                + "in-sync replica has synced the records to disk."
         ),
         .long(
             "log.flush.interval.messages", .max, valid: .atLeast(1), update: .clusterWide,
-            "A sync is asked for after so many records."),
+            "Number of appended records after which the log is synced to disk."),
         .long(
             "log.flush.interval.ms", nil, synonyms: ["log.flush.scheduler.interval.ms"],
             update: .clusterWide,
-            "A sync is asked for after so long."),
+            "Maximum time before appended records are synced to disk."),
         .int(
             "log.flush.offset.checkpoint.interval.ms", 60_000, valid: .atLeast(0),
-            "How often the recovery points are written down."),
+            "How often the recovery points are checkpointed."),
         .long(
             "log.flush.scheduler.interval.ms", .max,
-            "How often logs are looked through for what to sync."),
+            "How often the broker checks for logs that need a sync."),
         .long(
             "log.flush.stall.ms", 5_000, valid: .atLeast(1),
-            "Martlet's own: a sync that lasts longer moves leaders off its log directory until it ends."
+            "Martlet only. If a sync takes longer than this, leadership moves away from its "
+                + "log directory until the sync completes."
         ),
         .int(
             "log.flush.start.offset.checkpoint.interval.ms", 60_000, valid: .atLeast(0),
-            "How often the log start offsets are written down."),
+            "How often the log start offsets are checkpointed."),
         .int(
             "log.index.interval.bytes", 4096, valid: .atLeast(0), update: .clusterWide,
             "Bytes of log between two entries of the offset index."),
         .int(
             "log.index.size.max.bytes", 10_485_760, valid: .atLeast(4), update: .clusterWide,
-            "Largest offset index of a segment."),
+            "Maximum size of a segment's offset index."),
         .long(
             "log.initial.task.delay.ms", 30_000, valid: .atLeast(0), isInternal: true,
-            "Pause between the start and the first pass of log upkeep."),
+            "Delay between startup and the first log maintenance pass."),
         .long(
             "log.message.timestamp.after.max.ms", 3_600_000, valid: .atLeast(0),
             update: .clusterWide,
@@ -63,51 +69,57 @@ extension Settings {
         .string(
             "log.message.timestamp.type", "CreateTime",
             valid: .oneOf(["CreateTime", "LogAppendTime"]), update: .clusterWide,
-            "Which time records carry: the producer's or the broker's."),
+            "Whether records carry the producer's create time or the broker's log append time."),
         .boolean(
             "log.preallocate", false, update: .clusterWide,
-            "Whether a segment's file is made in full size at once."),
+            "Whether a new segment file is preallocated to its full size."),
         .long(
             "log.retention.bytes", -1, update: .clusterWide,
-            "Bytes of a partition kept; -1 for all."),
+            "Maximum size of a partition before old segments are deleted, or -1 for no limit."),
         .long(
             "log.retention.check.interval.ms", 300_000, valid: .atLeast(1),
-            "How often logs are looked through for what to delete."),
-        .int("log.retention.hours", 168, "As log.retention.ms, in hours."),
-        .int("log.retention.minutes", nil, "As log.retention.ms, in minutes."),
+            "How often the broker checks for segments to delete."),
+        .int("log.retention.hours", 168,
+            "Retention time in hours. See log.retention.ms."),
+        .int("log.retention.minutes", nil,
+            "Retention time in minutes. See log.retention.ms."),
         .long(
             "log.retention.ms", nil, synonyms: ["log.retention.minutes", "log.retention.hours"],
             update: .clusterWide,
-            "Age of data kept; -1 for ever. Wins over log.retention.minutes, and that over "
-                + "log.retention.hours."),
-        .int("log.roll.hours", 168, valid: .atLeast(1), "As log.roll.ms, in hours."),
-        .int("log.roll.jitter.hours", 0, valid: .atLeast(0), "As log.roll.jitter.ms, in hours."),
+            "Retention time, or -1 for no limit. Takes precedence over "
+                + "log.retention.minutes, which takes precedence over log.retention.hours."),
+        .int("log.roll.hours", 168, valid: .atLeast(1),
+            "Segment roll time in hours. See log.roll.ms."),
+        .int("log.roll.jitter.hours", 0, valid: .atLeast(0),
+            "Segment roll jitter in hours. See log.roll.jitter.ms."),
         .long(
             "log.roll.jitter.ms", nil, synonyms: ["log.roll.jitter.hours"], update: .clusterWide,
-            "Random part of a segment's age. Wins over log.roll.jitter.hours."),
+            "Maximum jitter subtracted from the segment roll time. Takes precedence over "
+                + "log.roll.jitter.hours."),
         .long(
             "log.roll.ms", nil, synonyms: ["log.roll.hours"], update: .clusterWide,
-            "Age at which a segment is closed. Wins over log.roll.hours."),
+            "Maximum age of a segment before it is rolled. Takes precedence over log.roll.hours."),
         .long(
             "log.scrub.interval.ms", 86_400_000, valid: .atLeast(-1), update: .clusterWide,
-            "Martlet's own: how often segments are read again to find damage; -1 for never."),
+            "Martlet only. How often segments are scanned for corruption, or -1 to disable "
+                + "scrubbing."),
         .double(
             "log.scrub.io.max.bytes.per.second", 10_485_760, update: .clusterWide,
-            "Martlet's own: bytes a second that are read for that, here and at leaders."),
+            "Martlet only. Maximum read rate of scrubbing, including reads from leaders."),
         .int(
             "log.segment.bytes", 1_073_741_824, valid: .atLeast(1_048_576), update: .clusterWide,
-            "Size at which a segment is closed."),
+            "Maximum size of a segment before it is rolled."),
         .long(
             "log.segment.delete.delay.ms", 60_000, valid: .atLeast(0), update: .clusterWide,
-            "Pause between a file's renaming to .deleted and its removal."),
+            "Delay between renaming a file to .deleted and removing it."),
         .int(
             "min.insync.replicas", 1, valid: .atLeast(1), update: .clusterWide,
-            "Replicas that must be in sync for acks=all."),
+            "Minimum number of in-sync replicas for an acks=all request to succeed."),
         .int(
             "num.partitions", 1, valid: .atLeast(1),
-            "Partitions of a topic made without saying how many."),
+            "Default partition count for new topics."),
         .int(
             "num.recovery.threads.per.data.dir", 2, valid: .atLeast(1), update: .clusterWide,
-            "Threads for each directory that check logs at the start."),
+            "Number of threads per log directory for log recovery at startup."),
     ]
 }

@@ -3,18 +3,22 @@ extension Settings {
     static let metrics: [Setting] = [
         .int(
             "kafka.metrics.polling.interval.secs", 10, valid: .atLeast(1),
-            "How often metrics reporters of the old kind are called."),
-        .list("kafka.metrics.reporters", "", "Metrics reporters of the old kind."),
+            "Polling interval of legacy metrics reporters."),
+        .list("kafka.metrics.reporters", "",
+            "Legacy (Yammer) metrics reporter classes."),
         .list(
             "metric.reporters", "org.apache.kafka.common.metrics.JmxReporter", update: .clusterWide,
             "Classes that report metrics."),
         .int(
-            "metrics.num.samples", 2, valid: .atLeast(1), "Windows over which a metric is measured."
+            "metrics.num.samples", 2, valid: .atLeast(1),
+            "Number of samples retained to compute a metric."
         ),
-        .string("metrics.recording.level", "INFO", "Which metrics are kept: INFO, DEBUG or TRACE."),
-        .long("metrics.sample.window.ms", 30_000, valid: .atLeast(1), "Length of such a window."),
+        .string("metrics.recording.level", "INFO",
+            "Metrics recording level: INFO, DEBUG or TRACE."),
+        .long("metrics.sample.window.ms", 30_000, valid: .atLeast(1),
+            "Time window of one metrics sample."),
         .int(
             "telemetry.max.bytes", 1_048_576, valid: .atLeast(1),
-            "Largest payload of metrics that a client may push."),
+            "Maximum size of the metrics payload that a client may push."),
     ]
 }

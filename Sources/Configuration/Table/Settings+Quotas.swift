@@ -3,26 +3,28 @@ extension Settings {
     static let quotaWindows: [Setting] = [
         .int(
             "alter.log.dirs.replication.quota.window.num", 11, valid: .atLeast(1),
-            "Windows over which moves between directories are measured."),
+            "Number of samples for the quota on moves between log directories."),
         .int(
             "alter.log.dirs.replication.quota.window.size.seconds", 1, valid: .atLeast(1),
-            "Length of such a window."),
-        .className("client.quota.callback.class", nil, "Class that decides quotas."),
+            "Time span of each sample for the quota on moves between log directories."),
+        .className("client.quota.callback.class", nil,
+            "Class that determines client quota limits."),
         .int(
             "controller.quota.window.num", 11, valid: .atLeast(1),
-            "Windows over which changes of metadata are measured."),
+            "Number of samples for controller mutation quotas."),
         .int(
             "controller.quota.window.size.seconds", 1, valid: .atLeast(1),
-            "Length of such a window."),
+            "Time span of each sample for controller mutation quotas."),
         .int(
             "quota.window.num", 11, valid: .atLeast(1),
-            "Windows over which clients' traffic is measured."),
-        .int("quota.window.size.seconds", 1, valid: .atLeast(1), "Length of such a window."),
+            "Number of samples for client quotas."),
+        .int("quota.window.size.seconds", 1, valid: .atLeast(1),
+            "Time span of each sample for client quotas."),
         .int(
             "replication.quota.window.num", 11, valid: .atLeast(1),
-            "Windows over which replication traffic is measured."),
+            "Number of samples for replication quotas."),
         .int(
             "replication.quota.window.size.seconds", 1, valid: .atLeast(1),
-            "Length of such a window."),
+            "Time span of each sample for replication quotas."),
     ]
 }

@@ -3,107 +3,113 @@ extension Settings {
     static let security: [Setting] = [
         .boolean(
             "allow.everyone.if.no.acl.found", false,
-            "Whether everybody may use what no access rule is about."),
+            "Whether all users may access a resource that has no ACLs."),
         .long(
             "connections.max.reauth.ms", 0,
-            "SASL clients authenticate anew after so long; 0 for never."),
+            "Session lifetime after which a SASL client must reauthenticate, or 0 for no limit."),
         .long(
             "delegation.token.expiry.check.interval.ms", 3_600_000, valid: .atLeast(1),
-            "How often expired delegation tokens are looked for."),
+            "How often expired delegation tokens are removed."),
         .long(
             "delegation.token.expiry.time.ms", 86_400_000, valid: .atLeast(1),
-            "Life of a delegation token without renewal."),
+            "Time after which a delegation token expires unless it is renewed."),
         .long(
             "delegation.token.max.lifetime.ms", 604_800_000, valid: .atLeast(1),
-            "Longest life of a delegation token with renewals."),
+            "Maximum lifetime of a delegation token, including renewals."),
         .password(
             "delegation.token.secret.key", nil,
-            "Key that signs delegation tokens; they are offered where it is set."),
+            "Secret key that signs delegation tokens. Setting it enables them."),
         .className(
             "principal.builder.class",
             "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
             update: .perBroker,
-            "Class that makes a principal of a connection."),
+            "Class that builds the principal of a connection."),
         .className(
             "sasl.client.callback.handler.class", nil,
-            "Class that answers a SASL client's questions."),
+            "SASL client callback handler class."),
         .list(
             "sasl.enabled.mechanisms", "GSSAPI", update: .perBroker,
-            "SASL mechanisms that are offered; with a listener's prefix, by that listener."),
+            "Enabled SASL mechanisms. Use a listener prefix to set them per listener."),
         .password(
             "sasl.jaas.config", nil, update: .perBroker,
-            "Login module and its options for a mechanism."),
+            "JAAS login module and options for a SASL mechanism."),
         .string("sasl.kerberos.kinit.cmd", "/usr/bin/kinit", update: .perBroker, "Path of kinit."),
         .long(
             "sasl.kerberos.min.time.before.relogin", 60_000, update: .perBroker,
-            "Least milliseconds between two Kerberos logins."),
+            "Minimum time between Kerberos logins, in milliseconds."),
         .list(
             "sasl.kerberos.principal.to.local.rules", "DEFAULT", update: .perBroker,
-            "How a Kerberos principal becomes a user."),
+            "Rules that map Kerberos principals to user names."),
         .string(
-            "sasl.kerberos.service.name", nil, update: .perBroker, "Kerberos name of the brokers."),
+            "sasl.kerberos.service.name", nil, update: .perBroker,
+            "Kerberos service name of the brokers."),
         .double(
             "sasl.kerberos.ticket.renew.jitter", 0.05, update: .perBroker,
-            "Random part of a ticket's renewal time."),
+            "Jitter added to the ticket renewal time, as a fraction."),
         .double(
             "sasl.kerberos.ticket.renew.window.factor", 0.8, update: .perBroker,
-            "Share of a ticket's life after which it is renewed."),
+            "Fraction of a ticket's lifetime after which it is renewed."),
         .className(
-            "sasl.login.callback.handler.class", nil, "Class that answers a login's questions."),
-        .className("sasl.login.class", nil, "Class that logs in."),
+            "sasl.login.callback.handler.class", nil,
+            "SASL login callback handler class."),
+        .className("sasl.login.class", nil,
+            "SASL login class."),
         .int(
             "sasl.login.connect.timeout.ms", nil,
-            "Time allowed to a connection to the token provider."),
-        .int("sasl.login.read.timeout.ms", nil, "Time allowed to an answer of the token provider."),
+            "Connection timeout for the identity provider."),
+        .int("sasl.login.read.timeout.ms", nil,
+            "Read timeout for the identity provider."),
         .short(
             "sasl.login.refresh.buffer.seconds", 300, update: .perBroker,
-            "Seconds before its end by which a token is renewed."),
+            "Minimum time before expiry at which a token is refreshed."),
         .short(
             "sasl.login.refresh.min.period.seconds", 60, update: .perBroker,
-            "Least seconds between two renewals of a token."),
+            "Minimum time between token refreshes."),
         .double(
             "sasl.login.refresh.window.factor", 0.8, update: .perBroker,
-            "Share of a token's life after which it is renewed."),
+            "Fraction of a token's lifetime after which it is refreshed."),
         .double(
             "sasl.login.refresh.window.jitter", 0.05, update: .perBroker,
-            "Random part of a token's renewal time."),
+            "Jitter added to the token refresh time, as a fraction."),
         .long(
             "sasl.login.retry.backoff.max.ms", 10_000,
-            "Most of the pause before a failed login is tried again."),
-        .long("sasl.login.retry.backoff.ms", 100, "Pause before a failed login is tried again."),
+            "Maximum backoff before a failed login is retried."),
+        .long("sasl.login.retry.backoff.ms", 100,
+            "Initial backoff before a failed login is retried."),
         .string(
             "sasl.mechanism.inter.broker.protocol", "GSSAPI", update: .perBroker,
-            "SASL mechanism among brokers."),
+            "SASL mechanism for connections between brokers."),
         .boolean(
             "sasl.oauthbearer.allow.unverified.audience", false,
-            "Whether tokens are taken although no audience is expected."),
+            "Whether tokens are accepted if no expected audience is configured."),
         .boolean(
             "sasl.oauthbearer.allow.unverified.issuer", false,
-            "Whether tokens are taken although no issuer is expected."),
+            "Whether tokens are accepted if no expected issuer is configured."),
         .string(
             "sasl.oauthbearer.assertion.algorithm", "RS256",
             valid: .oneOfAnyCase(["ES256", "RS256"]),
-            "Algorithm by which a client's assertion is signed."),
+            "Signature algorithm of the client assertion."),
         .string("sasl.oauthbearer.assertion.claim.aud", nil, "Audience in a client's assertion."),
         .int(
             "sasl.oauthbearer.assertion.claim.exp.seconds", 300, valid: .within(0...86_400),
-            "Life of a client's assertion."),
+            "Lifetime of the client assertion."),
         .string("sasl.oauthbearer.assertion.claim.iss", nil, "Issuer in a client's assertion."),
         .boolean(
             "sasl.oauthbearer.assertion.claim.jti.include", false,
-            "Whether a client's assertion has an id of its own."),
+            "Whether the client assertion includes a unique jti claim."),
         .int(
             "sasl.oauthbearer.assertion.claim.nbf.seconds", 60, valid: .within(0...3600),
-            "How far back a client's assertion is valid."),
+            "How far in the past the client assertion's nbf claim is set."),
         .string("sasl.oauthbearer.assertion.claim.sub", nil, "Subject in a client's assertion."),
         .string(
             "sasl.oauthbearer.assertion.file", nil,
-            "File that holds a client's assertion ready made."),
+            "File that contains a pre-generated client assertion."),
         .string(
             "sasl.oauthbearer.assertion.private.key.file", nil,
             "File of the key that signs a client's assertion."),
         .password(
-            "sasl.oauthbearer.assertion.private.key.passphrase", nil, "Passphrase of that key."),
+            "sasl.oauthbearer.assertion.private.key.passphrase", nil,
+            "Passphrase of the private key that signs the client assertion."),
         .string(
             "sasl.oauthbearer.assertion.template.file", nil,
             "File with further claims of a client's assertion."),
@@ -115,67 +121,71 @@ extension Settings {
             "Client secret for the client-credentials grant."),
         .int(
             "sasl.oauthbearer.clock.skew.seconds", 30,
-            "How far clocks may differ when a token is checked."),
+            "Allowed clock skew when a token is validated."),
         .list(
-            "sasl.oauthbearer.expected.audience", "", "Audiences of which a token must have one."),
+            "sasl.oauthbearer.expected.audience", "",
+            "Accepted audiences. A token must contain at least one of them."),
         .string("sasl.oauthbearer.expected.issuer", nil, "Issuer that a token must have."),
         .long(
             "sasl.oauthbearer.jwks.endpoint.refresh.ms", 3_600_000,
-            "How often the keys that sign tokens are fetched."),
+            "How often the JWKS is refreshed."),
         .long(
             "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", 10_000,
-            "Most of the pause before those keys are fetched again after an error."),
+            "Maximum backoff before a failed JWKS retrieval is retried."),
         .long(
             "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", 100,
-            "Pause before those keys are fetched again after an error."),
-        .string("sasl.oauthbearer.jwks.endpoint.url", nil, "Where the keys that sign tokens are."),
+            "Initial backoff before a failed JWKS retrieval is retried."),
+        .string("sasl.oauthbearer.jwks.endpoint.url", nil,
+            "URL of the JWKS that verifies token signatures."),
         .className(
             "sasl.oauthbearer.jwt.retriever.class",
             "org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever",
-            "Class that gets a token."),
+            "Class that retrieves a JWT."),
         .className(
             "sasl.oauthbearer.jwt.validator.class",
             "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator",
-            "Class that checks a token."),
-        .string("sasl.oauthbearer.scope", nil, "Scope that is asked for."),
+            "Class that validates a JWT."),
+        .string("sasl.oauthbearer.scope", nil,
+            "Scope to request from the token endpoint."),
         .string(
             "sasl.oauthbearer.scope.claim.name", "scope", "Name of the claim that holds the scope."),
         .string(
             "sasl.oauthbearer.sub.claim.name", "sub", "Name of the claim that holds the subject."),
-        .string("sasl.oauthbearer.token.endpoint.url", nil, "Where tokens are given out."),
+        .string("sasl.oauthbearer.token.endpoint.url", nil,
+            "URL of the OAuth token endpoint."),
         .className(
             "sasl.server.callback.handler.class", nil,
-            "Class that answers a SASL server's questions."),
+            "SASL server callback handler class."),
         .int(
             "sasl.server.max.receive.size", 524_288, valid: .atLeast(1024),
-            "Largest SASL message before a client is authenticated."),
+            "Maximum size of a SASL message before authentication."),
         .string("security.providers", nil, "Classes that add security algorithms."),
         .boolean(
             "ssl.allow.dn.changes", false,
-            "Whether a certificate may be replaced by one of another name at run time."),
+            "Whether a dynamic update may change the certificate's distinguished name."),
         .boolean(
             "ssl.allow.san.changes", false,
-            "Whether a certificate may be replaced by one with fewer alternative names at "
-                + "run time."),
+            "Whether a dynamic update may remove subject alternative names from the certificate."),
         .list(
             "ssl.cipher.suites", "", update: .perBroker,
-            "TLS cipher suites that are offered; else the library's."),
+            "Enabled TLS cipher suites. If empty, the library's defaults apply."),
         .string(
             "ssl.client.auth", "none", valid: .oneOf(["required", "requested", "none"]),
             update: .perBroker,
-            "Whether clients must show a certificate: required, requested or none."),
+            "Client certificate authentication: required, requested or none."),
         .list(
             "ssl.enabled.protocols", "TLSv1.2,TLSv1.3", update: .perBroker,
-            "TLS versions that are offered."),
+            "Enabled TLS versions."),
         .string(
             "ssl.endpoint.identification.algorithm", "https", update: .perBroker,
-            "How a server's name is compared with its certificate; empty for not at all."),
+            "Algorithm for server host name verification. An empty value disables verification."),
         .className(
-            "ssl.engine.factory.class", nil, update: .perBroker, "Class that makes TLS engines."),
+            "ssl.engine.factory.class", nil, update: .perBroker,
+            "Java SSL engine factory class."),
         .password("ssl.key.password", nil, update: .perBroker, "Password of the private key."),
         .string(
             "ssl.keymanager.algorithm", "SunX509", update: .perBroker,
-            "Java's algorithm of key managers."),
+            "Java key manager algorithm."),
         .password(
             "ssl.keystore.certificate.chain", nil, update: .perBroker,
             "Certificate chain, as PEM text."),
@@ -187,15 +197,17 @@ extension Settings {
             "Format of the key store: JKS, PKCS12 or PEM."),
         .string(
             "ssl.principal.mapping.rules", "DEFAULT",
-            "How a certificate's name becomes a user, RULE:pattern/replacement/[LU] or DEFAULT."),
+            "Rules that map a certificate's distinguished name to a user name: "
+                + "RULE:pattern/replacement/[LU] or DEFAULT."),
         .string("ssl.protocol", "TLSv1.3", update: .perBroker, "TLS version that is preferred."),
-        .string("ssl.provider", nil, update: .perBroker, "Java's provider of TLS."),
+        .string("ssl.provider", nil, update: .perBroker,
+            "Java security provider for TLS."),
         .string(
             "ssl.secure.random.implementation", nil, update: .perBroker,
-            "Java's source of chance for TLS."),
+            "Java SecureRandom implementation for TLS."),
         .string(
             "ssl.trustmanager.algorithm", "PKIX", update: .perBroker,
-            "Java's algorithm of trust managers."),
+            "Java trust manager algorithm."),
         .password(
             "ssl.truststore.certificates", nil, update: .perBroker,
             "Trusted certificates, as PEM text."),
@@ -207,6 +219,6 @@ extension Settings {
             "Format of the trust store: JKS, PKCS12 or PEM."),
         .string(
             "super.users", "",
-            "Who may do everything, whatever access rules say: User:ann;User:bob."),
+            "Principals that bypass ACL checks, such as User:ann;User:bob."),
     ]
 }

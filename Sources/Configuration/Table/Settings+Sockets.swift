@@ -3,17 +3,18 @@ extension Settings {
     static let sockets: [Setting] = [
         .list(
             "advertised.listeners", nil,
-            "What clients and brokers are told to connect to; else what listeners says."),
+            "Addresses advertised to clients and other brokers. Defaults to listeners."),
         .int(
             "connection.failed.authentication.delay.ms", 100, valid: .atLeast(0),
-            "Pause before a connection that failed to authenticate is closed: it slows down "
-                + "guessing."),
+            "Delay before a connection is closed after a failed authentication. It slows "
+                + "down password guessing."),
         .long(
             "connections.max.idle.ms", 600_000,
-            "A connection on which nothing moved for so long is closed."),
+            "Time after which an idle connection is closed."),
         .string(
             "http.listener", "127.0.0.1:9644",
-            "Martlet's own: address of metrics, readiness and liveness over HTTP; empty turns them off."
+            "Martlet only. Address of the HTTP endpoint for metrics, readiness and liveness. "
+                + "An empty value disables it."
         ),
         .string(
             "listener.security.protocol.map",
@@ -22,10 +23,10 @@ extension Settings {
             "Protocol of each listener: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."),
         .list(
             "listeners", "PLAINTEXT://:9092", update: .perBroker,
-            "Where this node listens, NAME://host:port,…; an empty host means all addresses."),
+            "Addresses to listen on, as NAME://host:port,…. An empty host binds all interfaces."),
         .int(
             "max.connection.creation.rate", .max, valid: .atLeast(0), update: .clusterWide,
-            "New connections a second. Accepted, without effect."),
+            "Maximum number of new connections per second. Accepted, but has no effect."),
         .int(
             "max.connections", .max, valid: .atLeast(0), update: .clusterWide,
             "Maximum number of connections of a broker. With a listener prefix it has no effect."),
@@ -39,28 +40,28 @@ extension Settings {
         ),
         .int(
             "num.network.threads", 3, valid: .atLeast(1), update: .clusterWide,
-            "Kafka's network threads. Accepted; Martlet's loops are as many as there are "
-                + "processors."),
+            "Number of network threads in Kafka. Martlet accepts it, but runs one event loop "
+                + "per processor."),
         .long(
             "queued.max.request.bytes", -1,
-            "Bytes of clients' requests in memory, beyond which they are not read; -1 for 256 MiB."),
+            "Maximum bytes of client requests in memory before the broker stops reading. -1 "
+                + "means 256 MiB."),
         .int(
             "queued.max.requests", 500, valid: .atLeast(1),
-            "Kafka's queue between network and request threads. Accepted; Martlet has no such queue, "
-                + "and limits each connection to 256 requests."),
+            "Size of Kafka's request queue. Martlet accepts it, but has no such queue and "
+                + "limits each connection to 256 requests."),
         .int(
             "socket.listen.backlog.size", 4096, valid: .atLeast(1),
-            "Connections the kernel holds before they are accepted."),
+            "Maximum number of pending connections per listening socket."),
         .int(
             "socket.receive.buffer.bytes", -1,
-            "Receive buffer of a connection; -1 for the kernel's choice, which grows with what comes."
+            "Socket receive buffer size, or -1 for the kernel's automatic tuning."
         ),
         .int(
             "socket.request.max.bytes", 104_857_600, valid: .atLeast(1),
-            "Largest request; a longer one closes the connection."),
+            "Maximum request size. A larger request closes the connection."),
         .int(
             "socket.send.buffer.bytes", -1,
-            "Send buffer of a connection; -1 for the kernel's choice, which grows with what the peer "
-                + "takes."),
+            "Socket send buffer size, or -1 for the kernel's automatic tuning."),
     ]
 }

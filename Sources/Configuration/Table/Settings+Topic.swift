@@ -4,44 +4,46 @@ extension Settings {
         .list(
             "cleanup.policy", "delete", valid: .listOf(["compact", "delete"], mayBeEmpty: true),
             broker: "log.cleanup.policy",
-            "What happens to old data: delete, compact, both, or nothing where it is empty."),
+            "Cleanup policy for old segments: delete, compact or both. An empty list retains "
+                + "all data."),
         .int(
             "compression.gzip.level", -1, valid: .within(1...9, or: -1),
             broker: "compression.gzip.level",
-            "Level of gzip; -1 for the library's own."),
+            "Compression level for gzip, or -1 for the library's default."),
         .int(
             "compression.lz4.level", 9, valid: .within(1...17), broker: "compression.lz4.level",
-            "Level of lz4."),
+            "Compression level for lz4."),
         .string(
             "compression.type", "producer",
             valid: .oneOf(["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]),
             broker: "compression.type",
-            "Codec batches are stored in; producer leaves them as they came."),
+            "Compression codec of stored batches. The value producer keeps the producer's codec."),
         .int(
             "compression.zstd.level", 3, valid: .within(-131_072...22),
             broker: "compression.zstd.level",
-            "Level of zstd."),
+            "Compression level for zstd."),
         .long(
             "delete.retention.ms", 86_400_000, valid: .atLeast(0),
             broker: "log.cleaner.delete.retention.ms",
-            "How long a compacted log keeps its tombstones."),
+            "How long a compacted log retains tombstones."),
         .boolean(
             "errors.deadletterqueue.group.enable", false,
-            "Whether share groups may use the topic for dead letters."),
+            "Whether share groups may use the topic as a dead-letter queue."),
         .long(
             "file.delete.delay.ms", 60_000, valid: .atLeast(0),
             broker: "log.segment.delete.delay.ms",
-            "Pause between a file's renaming to .deleted and its removal."),
+            "Delay between renaming a file to .deleted and removing it."),
         .boolean(
             "flush.before.ack", true, broker: "log.flush.before.ack",
-            "Martlet's own: acks=all answers only when the record is on disk at every in-sync replica."
+            "Martlet only. Whether an acks=all request is acknowledged only after every "
+                + "in-sync replica has synced the records to disk."
         ),
         .long(
             "flush.messages", .max, valid: .atLeast(1), broker: "log.flush.interval.messages",
-            "A sync is asked for after so many records."),
+            "Number of appended records after which the log is synced to disk."),
         .long(
             "flush.ms", .max, valid: .atLeast(0), broker: "log.flush.interval.ms",
-            "A sync is asked for after so long."),
+            "Maximum time before appended records are synced to disk."),
         .list(
             "follower.replication.throttled.replicas", "", valid: .throttledReplicas,
             "Followers whose replication is throttled, partition:broker,… or *."),
@@ -56,17 +58,17 @@ extension Settings {
             "Leaders whose replication is throttled, partition:broker,… or *."),
         .long(
             "local.retention.bytes", -2, valid: .atLeast(-2), broker: "log.local.retention.bytes",
-            "Bytes of a tiered partition kept locally; -2 for as many as retention.bytes says."),
+            "Local retention size of a tiered partition, or -2 to use retention.bytes."),
         .long(
             "local.retention.ms", -2, valid: .atLeast(-2), broker: "log.local.retention.ms",
-            "Age of a tiered partition's local data; -2 for as much as retention.ms says."),
+            "Local retention time of a tiered partition, or -2 to use retention.ms."),
         .long(
             "max.compaction.lag.ms", .max, valid: .atLeast(1),
             broker: "log.cleaner.max.compaction.lag.ms",
-            "A record is compacted at the latest after so long."),
+            "Maximum time that a record stays ineligible for compaction."),
         .int(
             "max.message.bytes", 1_048_588, valid: .atLeast(0), broker: "message.max.bytes",
-            "Largest batch."),
+            "Maximum size of a record batch."),
         .long(
             "message.timestamp.after.max.ms", 3_600_000, valid: .atLeast(0),
             broker: "log.message.timestamp.after.max.ms",
@@ -78,53 +80,55 @@ extension Settings {
         .string(
             "message.timestamp.type", "CreateTime", valid: .oneOf(["CreateTime", "LogAppendTime"]),
             broker: "log.message.timestamp.type",
-            "Which time records carry: the producer's or the broker's."),
+            "Whether records carry the producer's create time or the broker's log append time."),
         .double(
             "min.cleanable.dirty.ratio", 0.5, valid: .fraction(0...1),
             broker: "log.cleaner.min.cleanable.ratio",
-            "Share of a log that must be uncompacted before it is compacted."),
+            "Minimum ratio of dirty bytes to total bytes at which a log is compacted."),
         .long(
             "min.compaction.lag.ms", 0, valid: .atLeast(0),
             broker: "log.cleaner.min.compaction.lag.ms",
-            "A record is compacted at the earliest after so long."),
+            "Minimum time that a record stays uncompacted."),
         .int(
             "min.insync.replicas", 1, valid: .atLeast(1), broker: "min.insync.replicas",
-            "Replicas that must be in sync for acks=all."),
+            "Minimum number of in-sync replicas for an acks=all request to succeed."),
         .boolean(
             "preallocate", false, broker: "log.preallocate",
-            "Whether a segment's file is made in full size at once."),
+            "Whether a new segment file is preallocated to its full size."),
         .long(
             "remote.copy.lag.bytes", -1, valid: .atLeast(-1), broker: "log.remote.copy.lag.bytes",
-            "Bytes a segment may be behind before it must be tiered."),
+            "Lag in bytes after which a segment is copied to tiered storage."),
         .long(
             "remote.copy.lag.ms", 0, valid: .atLeast(-1), broker: "log.remote.copy.lag.ms",
-            "How long a segment may wait before it must be tiered."),
-        .boolean("remote.log.copy.disable", false, "Whether copying to tiered storage has ended."),
+            "Delay after which a segment is copied to tiered storage."),
+        .boolean("remote.log.copy.disable", false,
+            "Whether copying to tiered storage is disabled."),
         .boolean(
-            "remote.log.delete.on.disable", false, "Whether tiered data goes when tiering ends."),
+            "remote.log.delete.on.disable", false,
+            "Whether remote data is deleted when tiered storage is disabled."),
         .boolean("remote.storage.enable", false, "Whether the topic is tiered."),
         .long(
             "retention.bytes", -1, broker: "log.retention.bytes",
-            "Bytes of a partition kept; -1 for all."),
+            "Maximum size of a partition before old segments are deleted, or -1 for no limit."),
         .long(
             "retention.ms", 604_800_000, valid: .atLeast(-1), broker: "log.retention.ms",
-            "Age of data kept; -1 for ever."),
+            "Retention time before old segments are deleted, or -1 for no limit."),
         .int(
             "segment.bytes", 1_073_741_824, valid: .atLeast(1_048_576), broker: "log.segment.bytes",
-            "Size at which a segment is closed."),
+            "Maximum size of a segment before it is rolled."),
         .int(
             "segment.index.bytes", 10_485_760, valid: .atLeast(4),
             broker: "log.index.size.max.bytes",
-            "Largest offset index of a segment."),
+            "Maximum size of a segment's offset index."),
         .long(
             "segment.jitter.ms", 0, valid: .atLeast(0), broker: "log.roll.jitter.ms",
-            "Random part of a segment's age, so that partitions do not roll at once."),
+            "Maximum jitter subtracted from segment.ms, so that partitions do not roll together."),
         .long(
             "segment.ms", 604_800_000, valid: .atLeast(1), broker: "log.roll.ms",
-            "Age at which a segment is closed."),
+            "Maximum age of a segment before it is rolled."),
         .boolean(
             "unclean.leader.election.enable", false, broker: "unclean.leader.election.enable",
-            "Whether a replica that is not in sync may lead when no other is left: data may "
-                + "be lost."),
+            "Whether a replica outside the ISR may be elected leader as a last resort. This "
+                + "can lose data."),
     ]
 }

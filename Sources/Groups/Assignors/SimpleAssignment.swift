@@ -1,8 +1,8 @@
 internal import Metadata
 internal import Model
 
-/// The `simple` assignor of share groups (KIP-932), which may assign a partition to several members. Kafka's equivalent
-/// is `SimpleAssignor`.
+/// The `simple` assignor of share groups (KIP-932), which may assign a partition to several members. Kafka's class
+/// has the same name.
 ///
 /// Partitions with the same subscribers are assigned together. Each partition goes to as many members as needed for
 /// every member to get at least one. Members' partition counts differ by at most one, and members keep their current

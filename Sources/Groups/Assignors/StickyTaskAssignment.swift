@@ -10,7 +10,7 @@ struct AssignableThread: Equatable, Sendable {
 }
 
 /// The `sticky` assignor of streams groups. It balances tasks evenly while moving as few as possible. Kafka's
-/// equivalent is `StickyTaskAssignor`.
+/// class has the same name.
 ///
 /// Active tasks are assigned first, stateful before stateless, so that both kinds are spread evenly. Each member keeps
 /// its previous tasks up to its quota. Other tasks go to members that have a copy of their state, and the rest go to

@@ -1,6 +1,6 @@
 internal import Model
 
-/// One run of the `uniform` assignor. Kafka's equivalent is `UniformAssignor`.
+/// One run of the `uniform` assignor. Kafka's class has the same name.
 ///
 /// 1. *Keep*: Each member keeps its subscribed partitions up to its quota, except those that have no replica in its
 /// rack but do have one in another subscriber's rack (KIP-1101: member and replica racks can change).

@@ -78,7 +78,7 @@ extension ClassicGroup {
         _ request: JoinRequest, _ ticket: Ticket, _ turn: inout Turn
     ) {
         guard let member = members[request.memberID] else {
-            preconditionFailure("the claim was checked")
+            preconditionFailure("the member ID must have been validated")
         }
         let isSame = member.protocols == request.protocols
         switch phase {
@@ -142,7 +142,7 @@ extension ClassicGroup {
         _ turn: inout Turn
     ) {
         guard let before = members[known] else {
-            preconditionFailure("an instance names a member")
+            preconditionFailure("an instance ID must map to an existing member")
         }
         let wasLeader = leader == known
         let oldLeader = leader ?? ""

@@ -147,7 +147,7 @@ struct ClassicGroup: Sendable {
     // MARK: Members
 
     mutating func add(_ member: ClassicMember, _ turn: inout Turn) {
-        precondition(members[member.id] == nil, "a member joins a group once")
+        precondition(members[member.id] == nil, "the member must not already be in the group")
         if let instance = member.instanceID { staticMembers[instance] = member.id }
         if leader == nil { leader = member.id }
         if member.isAwaitingJoin { awaitingJoin += 1 }
@@ -216,7 +216,7 @@ struct ClassicGroup: Sendable {
     func assertInvariants() {
         assert(
             members.isEmpty || leader.map { members[$0] != nil } == true, "the leader is a member")
-        assert(awaitingJoin == members.values.count { $0.isAwaitingJoin }, "who waits is counted")
+        assert(awaitingJoin == members.values.count { $0.isAwaitingJoin }, "the join count must match")
         assert(phase != .empty || members.isEmpty, "an empty group has no members")
     }
 }

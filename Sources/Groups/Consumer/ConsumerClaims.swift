@@ -37,14 +37,16 @@ extension ConsumerMember {
     func check(_ request: ConsumerHeartbeat) throws(ConsumerFault) {
         if request.epoch > epoch {
             throw ConsumerFault(
-                .fencedMemberEpoch, "The member's epoch is larger than the coordinator's.")
+                .fencedMemberEpoch, "The member epoch is greater than the one known by the group coordinator. "
+                + "The member must abandon all its partitions and rejoin.")
         }
         guard request.epoch < epoch else { return }
         let hasNothingElse =
             request.owned.map { $0.subtracting(assigned).isEmpty } ?? false
         guard request.epoch == previousEpoch, hasNothingElse else {
             throw ConsumerFault(
-                .fencedMemberEpoch, "The member's epoch is smaller than the coordinator's.")
+                .fencedMemberEpoch, "The member epoch is smaller than the one known by the group coordinator. "
+                + "The member must abandon all its partitions and rejoin.")
         }
     }
 }
@@ -63,7 +65,7 @@ extension ConsumerGroup {
             throw ConsumerFault(.unknownMemberId, "Instance id \(instance) is unknown.")
         }
         guard known == memberID else {
-            throw ConsumerFault(.fencedInstanceId, "The instance id has another member id.")
+            throw ConsumerFault(.fencedInstanceId, "The instance id belongs to another member.")
         }
     }
 
@@ -80,7 +82,7 @@ extension ConsumerGroup {
     func classicMember(_ claim: MemberClaim) throws(ConsumerFault) -> ConsumerMember {
         let member = try member(claim)
         guard member.classic != nil else {
-            throw ConsumerFault(.unknownMemberId, "It is no member of the classic protocol.")
+            throw ConsumerFault(.unknownMemberId, "The member does not use the classic protocol.")
         }
         return member
     }

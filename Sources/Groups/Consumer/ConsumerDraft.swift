@@ -64,7 +64,7 @@ struct ConsumerDraft {
         } else {
             let task = TargetTask(group, image, turn.settings, number: 0)
             guard case .partitions(let target) = task.run() else {
-                preconditionFailure("consumers have partitions")
+                preconditionFailure("a consumer group's target must consist of partitions")
             }
             take(target, turn)
         }

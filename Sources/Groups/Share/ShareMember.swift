@@ -28,7 +28,7 @@ struct ShareMember: Equatable, Sendable {
         }
         throw ConsumerFault(
             .fencedMemberEpoch,
-            "The member's epoch is \(request.epoch), the coordinator's \(epoch): it must give up its "
-                + "partitions and join again.")
+            "The member epoch is \(request.epoch), but the coordinator expects \(epoch). "
+            + "The member must abandon all its partitions and rejoin.")
     }
 }

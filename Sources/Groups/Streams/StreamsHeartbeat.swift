@@ -92,7 +92,7 @@ extension StreamsGroupTopologyValue {
         guard size <= Self.sizeMax else {
             return ConsumerFault(
                 .streamsInvalidTopology,
-                "The topology has more than \(Self.sizeMax) parts and topics."
+                "The topology has more than \(Self.sizeMax) subtopologies, topics and copartition groups."
             )
         }
         var ids: Set<Identifier> = []
@@ -104,7 +104,7 @@ extension StreamsGroupTopologyValue {
             if let text = part.fault { return ConsumerFault(.streamsInvalidTopology, text) }
             guard ids.insert(part.subtopologyID).inserted else {
                 return ConsumerFault(
-                    .streamsInvalidTopology, "Subtopology \(part.subtopologyID) is there twice.")
+                    .streamsInvalidTopology, "Subtopology \(part.subtopologyID) is defined twice.")
             }
         }
         return nil
@@ -130,6 +130,6 @@ extension StreamsGroupTopologyValue.Subtopology {
                 }
         }
         return isComplete
-            ? nil : "A copartition group of subtopology \(subtopologyID) names topics it lacks."
+            ? nil : "A copartition group of subtopology \(subtopologyID) has an invalid topic index."
     }
 }

@@ -2,8 +2,8 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// A topology resolved against cluster metadata: its tasks and its missing internal topics. Kafka's equivalent is
-/// `ConfiguredTopology`.
+/// A topology resolved against cluster metadata: its tasks and its missing internal topics. Kafka's class
+/// has the same name.
 ///
 /// A subtopology has one task per partition of its largest input topic. The partition counts of internal topics are
 /// derived from the inputs. A **repartition topic** matches the largest input of the subtopologies that write it,

@@ -15,7 +15,7 @@ internal import Records
 /// - A batch that carries the last sequence number of an active producer is retained, if necessary as an empty batch.
 ///   So is the last batch of the compaction round, which marks the end of the cleaned range.
 /// - Unlike in Kafka, the first batch of each leader epoch is retained in the same way. A replica that copies the log
-///   needs it to learn the epoch's start offset, and thus to tell older replicas where their logs diverge (KIP-101).
+///   needs it to learn the epoch's start offset, and thus to find where older replicas' logs diverge (KIP-101).
 struct BatchFilter {
     /// The result of filtering one batch.
     enum Verdict {

@@ -3,9 +3,9 @@ internal import Ports
 
 /// The output segment of compacting a group of segments. Its files are swapped into the log with Kafka's suffixes.
 ///
-///     .cleaned ── offer ─▶ .swap ── putInPlace ─▶ its own name
-///         ▲                  │
-///         └─── withdraw ─────┘
+///     .cleaned ─ prepareSwap ─▶ .swap ── completeSwap ─▶ final name
+///         ▲                       │
+///         └────── abortSwap ──────┘
 ///
 /// On restart, `PartitionLog.sweep` discards a group that has any `.cleaned` file, and completes the swap of a group
 /// whose files are all `.swap`. Each rename that affects this decision is therefore made durable before the next step:

@@ -18,7 +18,7 @@ protocol SegmentWork: Sendable {
 
 extension SegmentWork {
     mutating func supply(_ bytes: SharedBytes) throws(LogError) {
-        preconditionFailure("a compaction wants nothing of other replicas")
+        preconditionFailure("a compaction never requests batches from other replicas")
     }
 }
 

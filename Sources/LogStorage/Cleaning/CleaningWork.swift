@@ -244,7 +244,7 @@ struct CleaningWork: SegmentWork {
     private mutating func finish(_ group: Int) throws(LogError) -> CleaningJob.Progress {
         let range = groups[group]
         try rewriter?.finish(aborted: transactions.takeKept())
-        guard let facts = rewriter?.facts else { preconditionFailure("a group is written first") }
+        guard let facts = rewriter?.facts else { preconditionFailure("the group must be written first") }
         rewriter = nil
         phase = .filtering(group: group + 1, source: range.upperBound, position: 0)
         return .ready(

@@ -85,8 +85,8 @@ struct SegmentRewriter: Sendable {
     /// Appends a batch to the segment.
     mutating func append(_ batch: RecordBatchView) throws(LogError) {
         let header = batch.header
-        precondition(header.baseOffset >= nextOffset, "offsets of a segment ascend")
-        precondition(header.nextOffset <= facts.nextOffset, "a batch lies inside its segment")
+        precondition(header.baseOffset >= nextOffset, "batch offsets must ascend")
+        precondition(header.nextOffset <= facts.nextOffset, "the batch must end within the segment")
         if header.maxTimestamp > facts.maxTimestamp {
             facts.maxTimestamp = header.maxTimestamp
             facts.offsetOfMaxTimestamp = header.lastOffset

@@ -104,7 +104,7 @@ struct RepairWork: SegmentWork {
         case .wanting(let hole):
             guard hole.batches != nil || !isCompacted else {
                 throw .corruptFile(
-                    path: source.path, reason: "nobody can tell which batches were left of it")
+                    path: source.path, reason: "the batches retained by compaction cannot be identified")
             }
             return .wants(from: hole.next, below: hole.end)
         case .written: return try finish()
@@ -215,7 +215,7 @@ struct RepairWork: SegmentWork {
 
     /// Accepts another replica's batches, starting at the requested offset.
     mutating func supply(_ bytes: SharedBytes) throws(LogError) {
-        guard case .wanting(var hole) = phase else { preconditionFailure("nothing is wanted") }
+        guard case .wanting(var hole) = phase else { preconditionFailure("no batches were requested") }
         held = nil
         do throws(LogError) {
             try fill(&hole, with: bytes)
@@ -284,7 +284,7 @@ struct RepairWork: SegmentWork {
 
     private mutating func finish() throws(LogError) -> CleaningJob.Progress {
         try rewriter?.finish(aborted: transactions.right)
-        guard let facts = rewriter?.facts else { preconditionFailure("a segment is written first") }
+        guard let facts = rewriter?.facts else { preconditionFailure("the segment must be written first") }
         rewriter = nil
         phase = .done
         return .ready(

@@ -90,7 +90,7 @@ public struct SegmentScan: Sendable {
         let begin = position
         defer { file.noteChecked(Int64(begin)..<Int64(position)) }
         guard try file.sizeOnDisk() >= Int64(size) else {
-            return damaged("the file is shorter than its log")
+            return damaged("the file is shorter than the segment's size")
         }
         var scanner = BatchScanner(file, from: position, to: size, window: Self.stepSize)
         (digest, hasAllRecords) = (BatchDigest(), true)
@@ -111,7 +111,7 @@ public struct SegmentScan: Sendable {
             return .damaged(
                 Damage(
                     path: transactionsPath, offset: nextOffset, end: nextOffset,
-                    reason: "other aborted transactions than the log's"))
+                    reason: "the transaction index does not match the log"))
         }
         return .whole(bytes: position - begin)
     }
@@ -145,19 +145,19 @@ public struct SegmentScan: Sendable {
     ) throws(LogError) -> Progress? {
         guard header.baseOffset >= expected else {
             expected = previous
-            return damaged("two batches whose offsets overlap")
+            return damaged("the offsets of two batches overlap")
         }
         guard header.nextOffset <= nextOffset else {
-            return damaged("a batch of other offsets, \(header.baseOffset.rawValue)")
+            return damaged("batch offset \(header.baseOffset.rawValue) is outside the segment")
         }
         guard isOfItsEpoch(header, epochs) else {
-            return damaged("a batch of another epoch, \(header.partitionLeaderEpoch.rawValue)")
+            return damaged("a batch has unexpected leader epoch \(header.partitionLeaderEpoch.rawValue)")
         }
         do throws(LogError) {
             let batch = try scanner.batch(header)
             guard batch.isCRCValid() else {
                 return damaged(
-                    "a batch that its checksum does not fit", until: header.nextOffset)
+                    "a batch failed its CRC check", until: header.nextOffset)
             }
             transactions.pass(header, try batch.marker())
         } catch .corruptBatch(let fault) {
@@ -224,6 +224,6 @@ private struct IndexCheck<Entry: Sendable>: Sendable {
     /// Describes a corrupt index. The offset range is empty because no records are affected.
     func damage(at end: Offset) -> SegmentScan.Damage {
         SegmentScan.Damage(
-            path: path, offset: end, end: end, reason: "an entry that points at no batch")
+            path: path, offset: end, end: end, reason: "an index entry matches no batch")
     }
 }

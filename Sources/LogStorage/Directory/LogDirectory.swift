@@ -48,18 +48,18 @@ public final class LogDirectory: Sendable {
         switch error.kind {
         case .locked:
             return """
-                \(path) is in use by another process: stop it, or give this node its own log.dirs
+                \(path) is in use by another process. Stop it, or give this node its own log.dirs.
                 """
         case .notFound:
-            return "\(path) does not exist: format it with `martlet storage format`"
+            return "\(path) does not exist. Format it with `martlet storage format`."
         case .notPermitted, .readOnly:
-            return "\(path) cannot be written (\(error.reason)): correct its owner or mode"
+            return "\(path) cannot be written (\(error.reason)). Correct its owner or permissions."
         case .noSpace:
-            return "\(path) is on a full disk (\(error.reason)): make room or move log.dirs"
+            return "\(path) is on a full disk (\(error.reason)). Free disk space or move log.dirs."
         case .tooManyOpenFiles:
-            return "\(path): too many open files: raise the process's limit (ulimit -n)"
+            return "\(path): too many open files. Raise the process's limit (ulimit -n)."
         case .alreadyExists, .failed:
-            return "\(path): \(error.description): check the disk, or take it out of log.dirs"
+            return "\(path): \(error.description). Check the disk, or remove it from log.dirs."
         }
     }
 
@@ -215,7 +215,7 @@ public final class LogDirectory: Sendable {
         guard fileSystem.exists(mark) else {
             throw FileError(
                 .notFound, operation: "stat", path: mark,
-                reason: "the directory was removed, or its disk unmounted")
+                reason: "the directory was removed, or its disk was unmounted")
         }
     }
 

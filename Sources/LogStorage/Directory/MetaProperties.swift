@@ -33,27 +33,27 @@ public struct MetaProperties: Hashable, Sendable {
         guard let bytes = try file.read(limit: sizeMax) else { return nil }
         func fault(_ reason: String) -> LogError { .corruptFile(path: file.path, reason: reason) }
         guard let entries = JavaProperties.parse(bytes) else {
-            throw fault("not in the format of Java properties")
+            throw fault("the file is not a valid Java properties file")
         }
         guard let version = entries["version"].flatMap({ Int($0) }) else {
-            throw fault("it has no version")
+            throw fault("version is missing")
         }
-        guard version == 0 || version == 1 else { throw fault("version \(version) is not known") }
+        guard version == 0 || version == 1 else { throw fault("version \(version) is not supported") }
         let nodeKey = version == 0 ? "broker.id" : "node.id"
         var result = MetaProperties(
             version: version, clusterID: entries["cluster.id"], nodeID: nil, directoryID: nil)
         if let text = entries[nodeKey] {
-            guard let id = Int32(text), id >= 0 else { throw fault("\(nodeKey)=\(text) is no id") }
+            guard let id = Int32(text), id >= 0 else { throw fault("\(nodeKey)=\(text) is not a valid id") }
             result.nodeID = BrokerID(id)
         }
         if let text = entries["directory.id"] {
             guard let id = UUID(text), !id.isReserved else {
-                throw fault("directory.id=\(text) is no id")
+                throw fault("directory.id=\(text) is not a valid id")
             }
             result.directoryID = DirectoryID(id)
         }
-        if version == 1, result.clusterID == nil { throw fault("it has no cluster.id") }
-        if version == 1, result.nodeID == nil { throw fault("it has no node.id") }
+        if version == 1, result.clusterID == nil { throw fault("cluster.id is missing") }
+        if version == 1, result.nodeID == nil { throw fault("node.id is missing") }
         return result
     }
 
@@ -78,13 +78,13 @@ public struct MetaProperties: Hashable, Sendable {
     ) -> String? {
         if let clusterID, clusterID != expected {
             return """
-                \(directory) belongs to cluster \(clusterID), not to \(expected): point log.dirs at \
-                another directory, or empty this one and format it
+                \(directory) belongs to cluster \(clusterID), not to \(expected). Point log.dirs at \
+                another directory, or empty this one and format it.
                 """
         }
         if let nodeID, nodeID != node {
             return """
-                \(directory) belongs to node \(nodeID.rawValue), not to node \(node.rawValue): correct \
+                \(directory) belongs to node \(nodeID.rawValue), not to node \(node.rawValue). Correct \
                 node.id or log.dirs
                 """
         }

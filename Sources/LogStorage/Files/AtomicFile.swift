@@ -53,7 +53,7 @@ struct AtomicFile {
         do throws(FileError) {
             try file.truncate(to: 0)
         } catch {
-            assert(error.kind != .notFound, "a file that is open is there")
+            assert(error.kind != .notFound, "an open file must exist")
         }
     }
 }

@@ -4,8 +4,8 @@ internal import Bytes
 /// per entry.
 ///
 /// The format has no checksum field, yet a flipped bit in a log start offset would hide records permanently. All
-/// readers, including Kafka, ignore trailing whitespace. The last line therefore ends with a "seal": the CRC-32C of all
-/// preceding bytes, encoded as 32 tabs (1) and spaces (0). A file without a seal, as Kafka writes it, is accepted
+/// readers, including Kafka, ignore trailing whitespace. The last line therefore ends with a checksum: the CRC-32C of all
+/// preceding bytes, encoded as 32 tabs (1) and spaces (0). A file without a checksum, as Kafka writes it, is accepted
 /// unverified.
 enum CheckpointText {
     static let version = 0
@@ -30,14 +30,14 @@ enum CheckpointText {
         }
         guard lines.count == count else {
             throw .corruptFile(
-                path: path, reason: "\(lines.count) entries where \(count) are announced")
+                path: path, reason: "\(lines.count) entries found, but the header declares \(count)")
         }
         var rows: [[Substring]] = []
         rows.reserveCapacity(count)
         for line in lines {
             let fields = line.split(whereSeparator: isBlank).map { Substring($0) }
             guard fields.count == fieldCount else {
-                throw .corruptFile(path: path, reason: "a line without \(fieldCount) fields")
+                throw .corruptFile(path: path, reason: "a line does not have \(fieldCount) fields")
             }
             rows.append(fields)
         }
@@ -80,7 +80,7 @@ enum CheckpointText {
         guard end - start > 1 else { return }
         let sum = bytes[start..<end].array.reduce(UInt32(0)) { $0 << 1 | ($1 == tab ? 1 : 0) }
         guard end - start == sealLength, sum == bytes.crc32c(0..<start) else {
-            throw .corruptFile(path: path, reason: "its checksum does not fit")
+            throw .corruptFile(path: path, reason: "checksum mismatch")
         }
     }
 

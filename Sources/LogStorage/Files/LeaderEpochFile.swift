@@ -19,12 +19,12 @@ struct LeaderEpochFile {
         var entries: [LeaderEpochCache.Entry] = []
         for row in try CheckpointText.parse(bytes, fieldCount: 2, path: file.path) {
             guard let epoch = Int32(row[0]), epoch >= 0, let offset = Int64(row[1]), offset >= 0
-            else { throw .corruptFile(path: file.path, reason: "a line whose numbers are none") }
+            else { throw .corruptFile(path: file.path, reason: "a line has an invalid number") }
             let entry = LeaderEpochCache.Entry(
                 epoch: LeaderEpoch(epoch), startOffset: Offset(offset))
             if let last = entries.last {
                 guard last.epoch < entry.epoch, last.startOffset <= entry.startOffset else {
-                    throw .corruptFile(path: file.path, reason: "epochs that do not ascend")
+                    throw .corruptFile(path: file.path, reason: "epochs are not in ascending order")
                 }
             }
             entries.append(entry)

@@ -33,7 +33,7 @@ public struct OffsetCheckpoint: Sendable {
         for row in try CheckpointText.parse(bytes, fieldCount: 3, path: file.path) {
             guard let partition = Int32(row[1]), partition >= 0,
                 let offset = Int64(row[2]), offset >= 0
-            else { throw .corruptFile(path: file.path, reason: "a line whose numbers are none") }
+            else { throw .corruptFile(path: file.path, reason: "a line has an invalid number") }
             offsets[TopicPartition(Identifier(String(row[0])), partition)] = Offset(offset)
         }
         return (offsets, CheckpointText.isKafkas(bytes))

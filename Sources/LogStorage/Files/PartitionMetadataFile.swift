@@ -26,12 +26,12 @@ struct PartitionMetadataFile {
             default: break
             }
         }
-        guard let version else { throw .corruptFile(path: file.path, reason: "no version") }
+        guard let version else { throw .corruptFile(path: file.path, reason: "version is missing") }
         guard version == 0 else {
-            throw .corruptFile(path: file.path, reason: "version \(version) is not known")
+            throw .corruptFile(path: file.path, reason: "version \(version) is not supported")
         }
         guard let topicID, !topicID.isZero else {
-            throw .corruptFile(path: file.path, reason: "no topic id")
+            throw .corruptFile(path: file.path, reason: "topic_id is missing or invalid")
         }
         return TopicID(topicID)
     }

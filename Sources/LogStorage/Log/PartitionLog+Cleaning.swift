@@ -61,7 +61,7 @@ extension PartitionLog {
         _ need: Dirtiness, _ rules: CleaningRules, _ means: CleaningMeans, now: Timestamp
     ) throws(LogError) -> CleaningJob {
         try checkOpen()
-        precondition(cleaning == nil, "one compaction of a log at a time")
+        precondition(cleaning == nil, "a compaction or repair of this log is already running")
         var sources: [CleaningPlan.Source] = []
         for segment in segments.dropLast() where segment.nextOffset <= need.end {
             sources.append(
@@ -106,7 +106,7 @@ extension PartitionLog {
         guard cleaning === job, !job.isClosed else { return nil }
         guard let first = segments.firstIndex(where: { $0.baseOffset == group.replaced.first }),
             segments[first...].prefix(group.replaced.count).map(\.baseOffset) == group.replaced
-        else { preconditionFailure("segments that are compacted stay until the job is closed") }
+        else { preconditionFailure("source segments must not be removed while the job is open") }
         let old = segments[first..<first + group.replaced.count]
         let removal = SegmentRemoval(
             renaming: old.flatMap { segment in segment.fileKinds.reversed().map { segment.path($0) }

@@ -12,7 +12,7 @@ extension PartitionLog {
     /// Writes the copy marker with the log end offset. The whole log must be durable. Blocks on disk I/O.
     public func markCopy() throws(LogError) {
         guard isOnDisk else { return }
-        precondition(durableOffset == logEndOffset, "a copy is marked when it is durable")
+        precondition(durableOffset == logEndOffset, "the copy must be durable before it is marked")
         try unmarkCopy()
         let name = Self.copyMarkPrefix + "\(logEndOffset.rawValue)"
         try onDisk { () throws(FileError) in try fileSystem.leaveMark(name, in: directory) }

@@ -97,7 +97,7 @@ extension PartitionLog {
     /// Writes a snapshot of the producer state at `end`. The next checkpoint syncs it.
     func takeProducerSnapshot(at end: Offset) throws(LogError) {
         guard let producers else { return }
-        precondition(producers.mapEndOffset == end, "the table stands at the log end")
+        precondition(producers.mapEndOffset == end, "the producer state must be at the log end offset")
         flushing.bytesSinceSnapshot = 0
         guard snapshots.last ?? .none < end else { return }
         let file = AtomicFile(fileSystem: fileSystem, path: snapshotPath(end))

@@ -64,7 +64,7 @@ extension PartitionLog {
     }
 
     private func begin(at base: Offset, now: Timestamp) throws(LogError) {
-        precondition(base >= logEndOffset, "a new segment begins at or above the log end")
+        precondition(base >= logEndOffset, "a new segment must not start below the log end offset")
         let closed = active
         let next = Segment(
             at: base, in: directory, on: fileSystem, isOnDisk: false, now: now)

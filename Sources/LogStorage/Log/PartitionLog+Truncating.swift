@@ -20,7 +20,7 @@ extension PartitionLog {
     @discardableResult
     public func truncate(to offset: Offset, now: Timestamp) throws(LogError) -> Bool {
         try checkOpen()
-        precondition(offset >= .zero, "a place in a log")
+        precondition(offset >= .zero, "the offset must not be negative")
         guard offset < logEndOffset else {
             // An epoch without records that starts here may still belong to the divergent history.
             if epochs.truncateEnd(at: offset) { flushing.epochsChanged += 1 }
@@ -51,7 +51,7 @@ extension PartitionLog {
     /// been synced yet, the durable offset stays at zero until the next commit.
     public func truncateFully(andStartAt offset: Offset, now: Timestamp) throws(LogError) {
         try checkOpen()
-        precondition(offset >= .zero, "a place in a log")
+        precondition(offset >= .zero, "the offset must not be negative")
         try endCleaning()
         try settleRemovals()
         try markCut(from: min(offset, logStartOffset))

@@ -11,7 +11,7 @@ public struct SnapshotReader: Sendable {
 
     /// Reads up to `count` bytes at `position`, which must be inside the file. Returns fewer at the end of the file.
     public func read(at position: Int64, count: Int) throws(LogError) -> SharedBytes {
-        precondition(position >= 0 && position <= size, "a position inside the snapshot")
+        precondition(position >= 0 && position <= size, "the position must lie within the snapshot")
         return try file.readExactly(
             at: position, count: Int(min(Int64(max(count, 0)), size - position)))
     }

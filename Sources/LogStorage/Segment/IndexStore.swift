@@ -33,7 +33,7 @@ struct IndexStore {
     mutating func load() throws(LogError) -> Int {
         let size = try opened(.readWrite).sizeOnDisk()
         guard size % Int64(entrySize) == 0, size <= Int64(Int32.max) else {
-            throw .corruptFile(path: path, reason: "\(size) bytes are not entries of \(entrySize)")
+            throw .corruptFile(path: path, reason: "\(size) bytes is not a multiple of the entry size \(entrySize)")
         }
         count = Int(size) / entrySize
         block = .empty
@@ -48,7 +48,7 @@ struct IndexStore {
 
     /// Discards all but the first `count` entries. The file itself is truncated later, by `trim`.
     mutating func keep(_ count: Int) {
-        precondition(count <= self.count, "fewer entries than there were")
+        precondition(count <= self.count, "the entry count cannot grow")
         self.count = count
         block = .empty
     }
@@ -129,7 +129,7 @@ struct IndexStore {
 
     /// Writes `bytes`, which must be complete entries, after the last valid entry.
     mutating func append(_ bytes: SharedBytes) throws(LogError) {
-        precondition(bytes.count % entrySize == 0, "whole entries")
+        precondition(bytes.count % entrySize == 0, "only complete entries can be appended")
         let file = try opened(.create)
         let end = Int64(count * entrySize)
         try onDisk { () throws(FileError) in try file.write([bytes], at: end) }

@@ -125,7 +125,7 @@ final class Segment {
         _ parts: [SharedBytes], _ batches: ArraySlice<RecordBatchHeader>,
         settings: LogConfiguration
     ) throws(LogError) {
-        precondition(isOnDisk, "a segment is made before it is written")
+        precondition(isOnDisk, "the segment file must be created before an append")
         let file = try file()
         if isTailDamaged { try repairTail(file) }
         let bytes = batches.reduce(0) { $0 + $1.sizeInBytes }
@@ -164,8 +164,8 @@ final class Segment {
 
     /// Updates the indexes, the largest timestamp and the size for a batch located at position `size`.
     func account(for batch: RecordBatchHeader, _ indexIntervalBytes: Int) {
-        precondition(batch.baseOffset >= nextOffset, "offsets of a segment ascend")
-        precondition(batch.lastOffset - baseOffset <= Int64(Int32.max), "offsets fit the index")
+        precondition(batch.baseOffset >= nextOffset, "batch offsets must ascend")
+        precondition(batch.lastOffset - baseOffset <= Int64(Int32.max), "relative offsets must fit 31 bits")
         noteTimestamp(of: batch)
         if size == 0 { firstTimestamp = batch.maxTimestamp }
         if bytesSinceIndexEntry > indexIntervalBytes {

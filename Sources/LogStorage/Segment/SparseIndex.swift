@@ -166,7 +166,7 @@ struct SparseIndex<Element: IndexEntry> {
             kept += 1
         }
         guard bytes.isZero(from: kept * Element.size) else {
-            throw .corruptFile(path: store.path, reason: "entries that do not ascend")
+            throw .corruptFile(path: store.path, reason: "index entries are not in ascending order")
         }
         store.keep(kept)
         last = previous

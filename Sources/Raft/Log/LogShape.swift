@@ -113,10 +113,10 @@ public struct LogShape: Equatable, Sendable {
     // MARK: Mutations
 
     public mutating func append(_ run: AppendedRun) {
-        precondition(run.base == end, "batches follow each other without a gap")
-        precondition(run.end > run.base, "an append brings something")
+        precondition(run.base == end, "an append must start at the log end offset")
+        precondition(run.end > run.base, "an append must not be empty")
         for entry in run.epochs where entry.epoch != epochs.last?.epoch {
-            precondition(entry.epoch >= lastEpoch, "epochs in a log only rise")
+            precondition(entry.epoch >= lastEpoch, "leader epochs must not decrease")
             epochs.append(entry)
         }
         for entry in run.kraftVersions { voters.wrote(kraftVersion: entry.value, at: entry.offset) }
@@ -127,13 +127,13 @@ public struct LogShape: Equatable, Sendable {
     /// Records a completed fsync. An fsync that started before a truncation is ignored.
     public mutating func synced(_ mark: SyncMark) {
         guard mark.generation == generation else { return }
-        precondition(mark.end <= end, "what is synced was written before")
+        precondition(mark.end <= end, "the synced offset must not exceed the log end offset")
         durableEnd = max(durableEnd, mark.end)
     }
 
     public mutating func truncate(to newEnd: Offset) {
-        precondition(newEnd >= start, "what lies below the log start is in snapshots, not in doubt")
-        precondition(newEnd <= end, "truncation only cuts")
+        precondition(newEnd >= start, "truncation must not go below the log start offset")
+        precondition(newEnd <= end, "truncation must not extend the log")
         while epochs.count > 1, let last = epochs.last, last.offset >= newEnd {
             epochs.removeLast()
         }
@@ -167,19 +167,19 @@ public struct LogShape: Equatable, Sendable {
     /// Records that the log below `newStart` and the old snapshots were deleted. `anchor` is the id of the oldest
     /// remaining snapshot.
     public mutating func advanceStart(to newStart: Offset, oldest anchor: OffsetAndEpoch) {
-        precondition(newStart <= anchor.offset, "a snapshot covers what the log no longer holds")
-        precondition(newStart >= start, "the log start never falls")
+        precondition(newStart <= anchor.offset, "a snapshot must cover the deleted records")
+        precondition(newStart >= start, "the log start offset must not decrease")
         start = newStart
         snapshots.removeAll { $0.id < anchor }
-        precondition(snapshots.first?.id == anchor, "the oldest snapshot is one that is known")
+        precondition(snapshots.first?.id == anchor, "the oldest snapshot must be registered")
         // Keep the epoch of the last record below the start offset. It is needed to validate fetches at that offset.
         while epochs.count > 1, epochs[1].offset < newStart { epochs.removeFirst() }
         voters.forget(below: newStart)
     }
 
     func assertInvariants() {
-        precondition(start <= durableEnd, "the log start is durable")
-        precondition(durableEnd <= end, "nothing is durable before it is written")
+        precondition(start <= durableEnd, "the log start offset must not exceed the durable end")
+        precondition(durableEnd <= end, "the durable end must not exceed the log end offset")
         assert(
             zip(epochs, epochs.dropFirst()).allSatisfy {
                 $0.epoch < $1.epoch && $0.offset <= $1.offset

@@ -50,12 +50,14 @@ public struct VoterHistory: Equatable, Sendable {
 
     public mutating func wrote(_ voters: VoterSet, at offset: Offset) {
         precondition(
-            sets.last.map { $0.offset < offset } ?? true, "voter records come in log order")
+            sets.last.map { $0.offset < offset } ?? true, "voter sets must be added in offset order")
         sets.append(Entry(offset: offset, value: voters))
     }
 
     public mutating func wrote(kraftVersion: Int16, at offset: Offset) {
-        precondition(versions.last.map { $0.offset < offset } ?? true, "versions come in log order")
+        precondition(
+            versions.last.map { $0.offset < offset } ?? true,
+            "kraft.version levels must be added in offset order")
         versions.append(Entry(offset: offset, value: kraftVersion))
     }
 

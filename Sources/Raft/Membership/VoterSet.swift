@@ -47,7 +47,7 @@ public struct VoterSet: Equatable, Sendable {
         self.voters = voters.sorted { $0.key.id < $1.key.id }
         for (a, b) in zip(self.voters, self.voters.dropFirst()) {
             precondition(
-                a.key.id < b.key.id, "a voter is in the set once: check what was read first")
+                a.key.id < b.key.id, "voter ids must be unique; validate the input first")
         }
     }
 

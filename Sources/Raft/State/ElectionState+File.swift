@@ -85,7 +85,7 @@ struct FlatJSON {
     }
 
     private mutating func object(depth: Int) throws(ElectionState.FileError) -> JSONFields {
-        guard depth < Self.depthMax else { throw .malformed("too deep") }
+        guard depth < Self.depthMax else { throw .malformed("the JSON is nested too deeply") }
         var fields = JSONFields()
         try expect("{")
         if skipIf("}") { return fields }
@@ -103,7 +103,7 @@ struct FlatJSON {
         of name: String, into fields: inout JSONFields, depth: Int
     ) throws(ElectionState.FileError) {
         skipSpace()
-        guard at < bytes.count else { throw .malformed("ends early") }
+        guard at < bytes.count else { throw .malformed("unexpected end of input") }
         switch bytes[at] {
         case UInt8(ascii: "\""): fields.strings[name] = try string()
         case UInt8(ascii: "-"), UInt8(ascii: "0")...UInt8(ascii: "9"):
@@ -118,7 +118,7 @@ struct FlatJSON {
     }
 
     private mutating func array(depth: Int) throws(ElectionState.FileError) {
-        guard depth < Self.depthMax else { throw .malformed("too deep") }
+        guard depth < Self.depthMax else { throw .malformed("the JSON is nested too deeply") }
         try expect("[")
         if skipIf("]") { return }
         var ignored = JSONFields()
@@ -140,7 +140,7 @@ struct FlatJSON {
         try expect("\"")
         let start = at
         while at < bytes.count, bytes[at] != UInt8(ascii: "\"") {
-            guard bytes[at] != UInt8(ascii: "\\") else { throw .malformed("escape at \(at)") }
+            guard bytes[at] != UInt8(ascii: "\\") else { throw .malformed("unsupported escape sequence at \(at)") }
             at += 1
         }
         let text = String(decoding: bytes[start..<at], as: UTF8.self)
@@ -150,7 +150,7 @@ struct FlatJSON {
 
     private mutating func word(_ word: String) throws(ElectionState.FileError) {
         for character in word.utf8 {
-            guard at < bytes.count, bytes[at] == character else { throw .malformed("at \(at)") }
+            guard at < bytes.count, bytes[at] == character else { throw .malformed("invalid literal at \(at)") }
             at += 1
         }
     }

@@ -49,7 +49,7 @@ public final class Checker {
         leases = LeaseRules(book)
         self.timeline = timeline
         metadata.changed = { [partitions] key, name, state in
-            timeline.add("\(name) has now \(Self.words(for: state))")
+            timeline.add("\(name) now has \(Self.words(for: state))")
             partitions.stateCommitted(key, name, state)
         }
         metadata.deleted = { [partitions, weak self] in
@@ -270,7 +270,7 @@ public final class Checker {
         guard let end = missedEnd(offset, of: place) else { return }
         report(
             .acknowledgedIsCommitted,
-            "\(place)@\(offset.rawValue) is acknowledged, committed is \(end.rawValue)")
+            "\(place)@\(offset.rawValue) is acknowledged, but the committed end is \(end.rawValue)")
     }
 
     /// Checks that a record returned to a consumer is committed.
@@ -278,7 +278,7 @@ public final class Checker {
         guard let end = missedEnd(offset, of: place) else { return }
         report(
             .readsAreCommitted,
-            "\(place)@\(offset.rawValue) was read, committed is \(end.rawValue)")
+            "\(place)@\(offset.rawValue) was read, but the committed end is \(end.rawValue)")
     }
 
     /// Checks the latest offset that a leader returned for its partition.
@@ -288,16 +288,16 @@ public final class Checker {
         _ end: Offset, of leadership: EpochProbe.Leadership, acknowledged: Offset
     ) {
         let place = leadership.place
-        let said = "\(place): node \(leadership.node.rawValue) says that it ends at \(end.rawValue)"
+        let said = "\(place): node \(leadership.node.rawValue) returned latest offset \(end.rawValue)"
         let committed = committedEnd(of: place)
         if end > committed {
-            report(.endsAreCurrent, "\(said), committed is \(committed.rawValue)")
+            report(.endsAreCurrent, "\(said), but the committed end is \(committed.rawValue)")
         }
         // A stale leader cannot know about the records that its successor acknowledged.
         guard end < acknowledged, self.leadership(of: place)?.epoch == leadership.epoch else {
             return
         }
-        report(.endsAreCurrent, "\(said), and \(acknowledged.rawValue) was acknowledged before")
+        report(.endsAreCurrent, "\(said), but \(acknowledged.rawValue) was already acknowledged")
     }
 
     /// Returns the committed end offset if the record at `offset` is not committed. Otherwise returns nil.

@@ -61,7 +61,7 @@ struct CommittedLog {
             index += 1
         }
         guard index == prints.count || prints[index].baseOffset >= wanted.upperBound else {
-            return "it ends before the committed \(prints[index].description)"
+            return "the log ends before the committed batch \(prints[index].description)"
         }
         return nil
     }

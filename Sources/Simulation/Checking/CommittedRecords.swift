@@ -25,18 +25,18 @@ struct CommittedRecords {
     func difference(from log: DiskLog, in range: Range<Offset>) -> String? {
         let found = log.records(in: range)
         guard log.compactedEnd >= range.upperBound else {
-            return "it ends at \(log.compactedEnd.rawValue), before \(range.upperBound.rawValue)"
+            return "the log ends at \(log.compactedEnd.rawValue), before \(range.upperBound.rawValue)"
         }
         var next = found.startIndex
         for record in records[firstIndex(from: range.lowerBound)...] {
             guard record.offset < range.upperBound else { break }
             if next < found.endIndex, found[next].offset == record.offset {
                 guard found[next] == record else {
-                    return "another record at \(record.offset.rawValue)"
+                    return "a different record at offset \(record.offset.rawValue)"
                 }
                 next += 1
             } else if !isSuperseded(record) {
-                return "no record at \(record.offset.rawValue), which is the newest of its key"
+                return "no record at \(record.offset.rawValue), although it is the latest for its key"
             }
         }
         guard next == found.endIndex else {

@@ -82,7 +82,7 @@ final class DiskLog {
                 do throws(RecordBatchError) {
                     found.append(try RecordBatchView(bytes))
                 } catch {
-                    preconditionFailure("what has a print was read before: \(error)")
+                    preconditionFailure("cannot parse a batch that was parsed before: \(error)")
                 }
             }
         }

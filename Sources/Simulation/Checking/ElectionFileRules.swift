@@ -37,7 +37,7 @@ final class ElectionFileRules {
         } catch {
             violations.report(
                 .termsOnDiskNeverFall,
-                "node \(node.rawValue): what a power loss leaves of \(Self.name) says nothing: \(error)"
+                "node \(node.rawValue): the durable \(Self.name) file is invalid: \(error)"
             )
         }
     }
@@ -46,7 +46,7 @@ final class ElectionFileRules {
         let directoryID = disks.directoryIDs[node]
         defer { seen[node] = Seen(directoryID: directoryID, file: file, state: state) }
         guard let before = seen[node], before.directoryID == directoryID else { return }
-        let said = "node \(node.rawValue): on disk was term \(before.state.term.rawValue)"
+        let said = "node \(node.rawValue): the persisted term was \(before.state.term.rawValue)"
         guard state.term >= before.state.term else {
             return violations.report(
                 .termsOnDiskNeverFall, "\(said), now it is \(state.term.rawValue)")
@@ -57,6 +57,6 @@ final class ElectionFileRules {
         violations.report(
             .termsOnDiskNeverFall,
             "\(said) with a vote for \(voted.id.rawValue), now for "
-                + (state.voted.map { "\($0.id.rawValue)" } ?? "nobody"))
+                + (state.voted.map { "\($0.id.rawValue)" } ?? "no candidate"))
     }
 }

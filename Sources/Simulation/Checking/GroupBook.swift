@@ -46,7 +46,7 @@ public final class GroupBook {
             if let other = owners[place], other != member, !possiblyExpelled.contains(other) {
                 report(
                     .groupOwnersAreAlone,
-                    "\(place) is given to member \(member) while \(other) has it")
+                    "\(place) is assigned to member \(member) while member \(other) owns it")
             }
             owners[place] = member
             isFresh.insert(place)
@@ -62,7 +62,7 @@ public final class GroupBook {
     /// Checks a member's standby assignment. A member must not be both active and standby for a partition.
     public func copied(_ partitions: [TopicPartition], by member: Int) {
         for place in partitions where owners[place] == member {
-            report(.groupOwnersAreAlone, "member \(member) has \(place) and a copy of it")
+            report(.groupOwnersAreAlone, "member \(member) is both active and standby for \(place)")
         }
     }
 
@@ -80,7 +80,7 @@ public final class GroupBook {
                 reached[place] = max(reached[place] ?? .zero, next)
                 return
             }
-            report(.groupOwnersAreAlone, "member \(member) reads \(place), which it does not have")
+            report(.groupOwnersAreAlone, "member \(member) reads \(place), which it does not own")
         }
         if isFresh.remove(place) != nil {
             let least = kept[place] ?? .zero
@@ -96,7 +96,7 @@ public final class GroupBook {
         if first > most {
             report(
                 .groupCommitsAreKept,
-                "member \(member) passes over records of \(place): \(most) to \(first)")
+                "member \(member) skips records of \(place): \(most) to \(first)")
         }
         reached[place] = max(reached[place] ?? .zero, next)
     }

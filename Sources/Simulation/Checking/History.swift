@@ -137,7 +137,7 @@ public final class History {
         if let last = lastRead[place], offset <= last, last.next >= givenUp {
             report(
                 .offsetsRise,
-                "\(place): a reader was given \(offset.rawValue) after \(last.rawValue)"
+                "\(place): a consumer received \(offset.rawValue) after \(last.rawValue)"
             )
         }
         lastRead[place] = offset
@@ -205,7 +205,7 @@ public final class History {
             if isSuperseded(text, slot, found, newest) { continue }
             report(
                 .readsAreConsistent,
-                "\(slot.place)@\(slot.offset.rawValue): a reader was given \(text), found "
+                "\(slot.place)@\(slot.offset.rawValue): a consumer received \(text), found "
                     + (found[slot] ?? "nothing"))
         }
     }
@@ -262,7 +262,7 @@ public final class History {
             else { continue }
             if let last = lastIndex[value.producer], value.index <= last {
                 let word = value.index == last ? "twice" : "after \(last)"
-                report(.onceAndInOrder, "\(place)@\(offset.rawValue): \(value) is there \(word)")
+                report(.onceAndInOrder, "\(place)@\(offset.rawValue): \(value) appears \(word)")
             }
             lastIndex[value.producer] = value.index
         }

@@ -46,7 +46,7 @@ final class MetadataRules {
                 tell(news)
             }
         } catch {
-            violations.report(.metadataAgrees, "what is committed cannot be replayed: \(error)")
+            violations.report(.metadataAgrees, "cannot replay the committed metadata: \(error)")
         }
     }
 
@@ -85,7 +85,7 @@ final class MetadataRules {
             if known != content {
                 violations.report(
                     .metadataAgrees,
-                    "node \(node.rawValue) has other metadata at \(offset.rawValue) than another")
+                    "node \(node.rawValue) differs from another node at metadata offset \(offset.rawValue)")
             }
             return
         }
@@ -115,8 +115,8 @@ final class MetadataRules {
         if known != nil {
             violations.report(
                 .metadataAgrees,
-                "\(source) has another state of \(name) at partition epoch "
-                    + "\(partition.partitionEpoch.rawValue) than another")
+                "\(source) has a conflicting state of \(name) at partition epoch "
+                    + "\(partition.partitionEpoch.rawValue)")
         }
         keys[name] = key
         states[key, default: [:]][partition.partitionEpoch] = partition

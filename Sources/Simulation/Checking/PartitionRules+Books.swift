@@ -24,7 +24,7 @@ extension PartitionRules {
         violations.report(
             .recoveryPointsHold,
             "\(track.name): node \(life.node.rawValue) has compacted up to "
-                + "\(facts.cleanedUpTo.rawValue), and a recovery would begin at \(point.rawValue)")
+                + "\(facts.cleanedUpTo.rawValue), but the recovery point is \(point.rawValue)")
     }
 
     /// Checks that no leader epoch starts beyond the log end offset. A new leader's epoch may start exactly there,
@@ -63,13 +63,13 @@ extension PartitionRules {
             track.name.topic != Self.cutByCoordinators
         else { return }
         guard let kept = retained[track.name.topic] else {
-            return violations.report(.onlyTheOldIsForgotten, "\(said), and all is to be kept")
+            return violations.report(.onlyTheOldIsForgotten, "\(said), but the topic must retain all records")
         }
         guard let log = disks.log(of: life.node, track.name, .seen) else { return }
         let left = log.byteCount(from: start)
         guard left < kept else { return }
         violations.report(
-            .onlyTheOldIsForgotten, "\(said), which leaves \(left) bytes of \(kept) to be kept")
+            .onlyTheOldIsForgotten, "\(said), which leaves \(left) of the \(kept) bytes to retain")
     }
 
     /// Checks that a replica that leaves the adding set of a reassignment is either in the ISR or being removed.
@@ -83,7 +83,7 @@ extension PartitionRules {
         guard let late else { return }
         violations.report(
             .newcomersAreInSync,
-            "\(track.name): node \(late.rawValue) has come, and the ISR is "
+            "\(track.name): the reassignment added node \(late.rawValue), but the ISR is "
                 + "\(state.isr.map(\.rawValue))")
     }
 
@@ -98,7 +98,7 @@ extension PartitionRules {
         guard left.end > facts.logEndOffset else { return }
         violations.report(
             .replicasKeepTheirLogs,
-            "\(track.name): node \(life.node.rawValue) goes on at \(facts.logEndOffset.rawValue) "
+            "\(track.name): node \(life.node.rawValue) resumes at \(facts.logEndOffset.rawValue) "
                 + "in \(facts.directory), and has a log up to \(left.end.rawValue) in \(home)")
     }
 
@@ -116,7 +116,7 @@ extension PartitionRules {
         guard written != durable.prints(in: offset..<end) else { return }
         violations.report(
             .recoveryPointsHold,
-            "\(track.name): node \(life.node.rawValue) writes at \(offset.rawValue), and a recovery "
-                + "would take everything below \(end.rawValue) for whole")
+            "\(track.name): node \(life.node.rawValue) writes at \(offset.rawValue), but log recovery "
+            + "would not validate the unsynced data below \(end.rawValue)")
     }
 }

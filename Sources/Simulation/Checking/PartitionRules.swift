@@ -179,13 +179,13 @@ final class PartitionRules {
             return violations.report(
                 .isrIsAsCommitted,
                 "\(track.name): node \(life.node.rawValue) has applied partition epoch "
-                    + "\(facts.partitionEpoch.rawValue), which nobody committed")
+                    + "\(facts.partitionEpoch.rawValue), which was never committed")
         }
         guard committed != isr else { return }
         violations.report(
             .isrIsAsCommitted,
-            "\(track.name): node \(life.node.rawValue) counts on \(isr.map(\.rawValue)) at partition "
-                + "epoch \(facts.partitionEpoch.rawValue), committed is \(committed.map(\.rawValue))"
+            "\(track.name): node \(life.node.rawValue) uses ISR \(isr.map(\.rawValue)) at partition "
+                + "epoch \(facts.partitionEpoch.rawValue), but the log has \(committed.map(\.rawValue))"
         )
     }
 
@@ -247,7 +247,7 @@ final class PartitionRules {
             violations.report(
                 .logsMatch,
                 "\(track.name): node \(life.node.rawValue) has high watermark \(end.rawValue), "
-                    + "committed is \(track.committed.end.rawValue)")
+                    + "but the committed end is \(track.committed.end.rawValue)")
         }
         if let difference = track.committed.difference(from: log, in: from..<end) {
             violations.report(

@@ -99,8 +99,8 @@ final class QuorumRules {
         if facts.votersOffset >= facts.logEnd {
             violations.report(
                 .votersAreOfTheLog,
-                "node \(life.node.rawValue) goes by voters at \(facts.votersOffset.rawValue), and its "
-                    + "log ends at \(facts.logEnd.rawValue)")
+                "node \(life.node.rawValue) uses the voter set at \(facts.votersOffset.rawValue), "
+                    + "but its log ends at \(facts.logEnd.rawValue)")
         }
         let before = voterSets.updateValue(facts.votersOffset, forKey: life)
         guard let before, facts.isLeader, facts.votersOffset > before else { return }
@@ -165,7 +165,7 @@ final class QuorumRules {
             violations.report(
                 .quorumCommitsItsTerm,
                 "node \(life.node.rawValue) commits up to \(end.rawValue) in term "
-                    + "\(term.rawValue); what it commits last is of term \(epoch.rawValue)")
+                    + "\(term.rawValue); the last committed record is from term \(epoch.rawValue)")
         }
         guard zip(sets, holders).allSatisfy({ $1.count <= $0.count / 2 }) else { return }
         violations.report(
@@ -198,7 +198,7 @@ final class QuorumRules {
                 ReplicaKey(BrokerID($0.voterID), DirectoryID($0.voterDirectoryID))
             }
         } catch {
-            preconditionFailure("a node has read what is committed: \(error)")
+            preconditionFailure("cannot decode a committed voter set: \(error)")
         }
     }
 
@@ -207,7 +207,7 @@ final class QuorumRules {
         if end > committed.end {
             violations.report(
                 .quorumLogsMatch,
-                "node \(life.node.rawValue) has high watermark \(end.rawValue), committed is "
+                "node \(life.node.rawValue) has high watermark \(end.rawValue), but the committed end is "
                     + "\(committed.end.rawValue)")
         }
         if let difference = committed.difference(from: log, in: from..<end) {

@@ -121,14 +121,15 @@ public final class ShareBook {
         if let doneAt = former.doneAt, doneAt < entry.question.heardAt {
             report(
                 .doneIsDone,
-                "\(place) is given to \(entry.question.member), and was done with before")
+                "\(place) is delivered to \(entry.question.member) after its final acknowledgement")
         }
         guard let reign = entry.reign, reign == former.reign else { return }
         let first = min(former.question.heardAt, entry.question.heardAt)
         if former.isHeld, entry.answeredAt - first < lock {
             report(
                 .loansHaveOneHolder,
-                "\(place) is given to \(entry.question.member), and \(former.question.member) has it"
+                "\(place) is delivered to \(entry.question.member) "
+                    + "while \(former.question.member) holds its lock"
             )
         }
         let isLater = entry.question.heardAt > former.answeredAt
@@ -208,7 +209,7 @@ public final class ShareBook {
         if let former = starts[place], start < former {
             report(
                 .shareStartsRise,
-                "\(place) begins at \(start.rawValue) for the group, after \(former.rawValue)")
+                "\(place) has share start offset \(start.rawValue), down from \(former.rawValue)")
         }
         starts[place] = start
     }
@@ -224,8 +225,8 @@ public final class ShareBook {
             }
             report(
                 .nothingIsPassedOver,
-                "\(place)@\(offset.rawValue) is over after \(deliveries) deliveries, and nobody "
-                    + "has accepted or rejected it")
+                "\(place)@\(offset.rawValue) was skipped after \(deliveries) deliveries, but no "
+                + "member accepted or rejected it")
         }
     }
 }

@@ -27,7 +27,7 @@ public final class TransactionBook {
     public init(report: @escaping (Rule, String) -> Void) { self.report = report }
 
     public func began(_ name: String, _ values: [String]) {
-        precondition(entries[name] == nil, "a transaction begins once")
+        precondition(entries[name] == nil, "a transaction must begin only once")
         entries[name] = Entry(values: values)
     }
 

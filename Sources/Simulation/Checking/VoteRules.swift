@@ -89,8 +89,8 @@ final class VoteRules {
         guard voterCount > 1, asked.count + 1 <= voterCount / 2 else { return }
         violations.report(
             .candidatesAskFirst,
-            "node \(candidate.rawValue) stands in term \(term), and of \(voterCount) voters only "
-                + "\(asked.map(\.rawValue).sorted()) had said that they would vote for it")
+            "node \(candidate.rawValue) is a candidate in term \(term), and of \(voterCount) voters only "
+                + "\(asked.map(\.rawValue).sorted()) granted its pre-vote")
     }
 
     /// True if any Vote request is still waiting for its response.
@@ -161,7 +161,7 @@ final class VoteRules {
             return violations.report(
                 .votesAreRemembered, "\(said), and is in term \(facts.term.rawValue)")
         }
-        let known = facts.voted.map { "\($0.rawValue)" } ?? "nobody"
-        violations.report(.votesAreRemembered, "\(said), and knows of \(known)")
+        let known = facts.voted.map { "\($0.rawValue)" } ?? "no candidate"
+        violations.report(.votesAreRemembered, "\(said), but its stored vote is for \(known)")
     }
 }

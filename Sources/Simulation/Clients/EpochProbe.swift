@@ -88,7 +88,7 @@ public final class EpochProbe: @unchecked Sendable {
                         + "\(leadership.epoch.rawValue), served \(Request.apiKey) of epoch \(wrong)"
                 )
             } catch {
-                report("\(Request.apiKey): the answer cannot be read: \(error)")
+                report("\(Request.apiKey): cannot decode the response: \(error)")
             }
         }
     }

@@ -36,7 +36,7 @@ final class LeaseProbe {
             checker.report(
                 .fencedHoldNoLease,
                 "\(place) epoch \(former.epoch.rawValue): \(former.node.rawValue) was fenced and "
-                    + "replaced, and acknowledges what is written to it")
+                    + "replaced, but still acknowledges writes")
         }
     }
 }

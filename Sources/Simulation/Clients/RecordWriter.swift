@@ -49,7 +49,7 @@ final class RecordWriter: @unchecked Sendable {
         do throws(CompressionError) {
             data.records = try batch.finish()
         } catch {
-            preconditionFailure("what is not packed cannot fail to be: \(error)")
+            preconditionFailure("cannot build an uncompressed batch: \(error)")
         }
         var topic = ProduceRequest.TopicProduceData()
         topic.topicID = key.topicID.uuid

@@ -84,7 +84,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
         var request = CreatePartitionsRequest()
         request.timeoutMs = Self.serverTimeout
         request.topics = [topic]
-        begin("raise \(name) to \(count)", request) { answer in
+        begin("expand \(name) to \(count) partitions", request) { answer in
             let error = answer.results.first?.errorCode ?? .unknownServerError
             // Stop if an earlier attempt succeeded and its response was lost, or if the topic was deleted.
             return error == .invalidPartitions || error == .unknownTopicOrPartition ? .none : error
@@ -170,7 +170,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
         request.timeoutMs = Self.serverTimeout
         request.topics = [topic]
         begin(
-            "delete what lies below \(offset.rawValue) of \(place)", request, to: .node(leader),
+            "delete records below \(offset.rawValue) of \(place)", request, to: .node(leader),
             attemptsMax: 1
         ) { _ in .none }
     }
@@ -179,7 +179,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
     func takeProducerID(of broker: BrokerID, taken: @escaping (Int64) -> Void) {
         var request = InitProducerIdRequest()
         request.transactionalID = nil
-        begin("take a producer id", request, to: .node(broker), attemptsMax: 3) { answer in
+        begin("request a producer id", request, to: .node(broker), attemptsMax: 3) { answer in
             if answer.errorCode == .none { taken(answer.producerID) }
             return answer.errorCode
         }

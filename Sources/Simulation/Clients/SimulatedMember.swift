@@ -60,7 +60,7 @@ public final class SimulatedMember: SimulatedGroupMember, @unchecked Sendable {
             do throws(ClientError) {
                 try driver.subscribe(.topics([topic]))
             } catch {
-                preconditionFailure("a member may subscribe: \(error)")
+                preconditionFailure("the consumer cannot subscribe: \(error)")
             }
             driver.pollBegan()
             tick()

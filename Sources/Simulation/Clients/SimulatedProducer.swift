@@ -92,7 +92,7 @@ public final class SimulatedProducer: @unchecked Sendable {
             underWay[nextToken] = value
             nextToken += 1
         } catch {
-            timeline.add("producer \(number) refuses \(value): \(error)")
+            timeline.add("producer \(number) cannot send \(value): \(error)")
         }
     }
 

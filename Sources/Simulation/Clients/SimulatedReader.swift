@@ -55,7 +55,7 @@ public final class SimulatedReader: @unchecked Sendable {
                 positions[chunk.partition] = chunk.nextOffset
             }
         } catch {
-            timeline.add("reader: \(error)")
+            timeline.add("consumer: \(error)")
             if case .damagedBatch = error { onDamage("\(error)") }
         }
     }

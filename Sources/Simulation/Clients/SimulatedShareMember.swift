@@ -87,7 +87,7 @@ public final class SimulatedShareMember: @unchecked Sendable {
         do throws(ClientError) {
             try driver?.subscribeShared([topic])
         } catch {
-            preconditionFailure("a member may subscribe: \(error)")
+            preconditionFailure("the share consumer cannot subscribe: \(error)")
         }
     }
 
@@ -105,7 +105,7 @@ public final class SimulatedShareMember: @unchecked Sendable {
         do throws(ClientError) {
             try driver?.sharedPollBegan()
         } catch {
-            preconditionFailure("it has said something of all that it had: \(error)")
+            preconditionFailure("all records must be acknowledged before the next poll: \(error)")
         }
         isWorking = false
         take()
@@ -117,7 +117,7 @@ public final class SimulatedShareMember: @unchecked Sendable {
         do throws(ClientError) {
             records = try driver.takeShared()
         } catch {
-            timeline.add("sharer \(number): \(error)")
+            timeline.add("share consumer \(number): \(error)")
             return later(Self.pause) {
                 $0.subscribe()
                 $0.take()
@@ -149,7 +149,7 @@ public final class SimulatedShareMember: @unchecked Sendable {
                 try driver?.acknowledge(record.partition, record.offset, drawWord())
             }
         } catch {
-            preconditionFailure("it has the records that it was handed: \(error)")
+            preconditionFailure("cannot acknowledge a delivered record: \(error)")
         }
         guard draw(0...1) == 0 else { return poll() }
         driver?.commitShared(within: .seconds(3)) { [weak self] _ in

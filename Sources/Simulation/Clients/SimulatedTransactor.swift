@@ -123,7 +123,7 @@ public final class SimulatedTransactor: @unchecked Sendable {
             return codes.map { ErrorCode(rawValue: $0.partitionErrorCode) }.first { $0 != .none }
                 ?? .none
         } then: { [self] error, _ in
-            guard error == .none else { return failed("enlist", error) }
+            guard error == .none else { return failed("add partitions", error) }
             write(next, 0)
         }
     }
@@ -162,7 +162,7 @@ public final class SimulatedTransactor: @unchecked Sendable {
         builder.append(
             timestamp: host.runtime.loop.wallTime, key: nil, value: SharedBytes(utf8: text))
         do { return try builder.finish() } catch {
-            preconditionFailure("nothing was packed: \(error)")
+            preconditionFailure("cannot build an uncompressed batch: \(error)")
         }
     }
 
@@ -244,7 +244,7 @@ public final class SimulatedTransactor: @unchecked Sendable {
                 var reader = ByteReader(answer.body)
                 done(try Request.Response(from: &reader, version: answer.version))
             } catch {
-                preconditionFailure("the answer to \(Request.apiKey) cannot be read: \(error)")
+                preconditionFailure("cannot decode the \(Request.apiKey) response: \(error)")
             }
         }
     }

@@ -125,7 +125,7 @@ public final class Workload {
         guard !cluster.time.isHalted else { return }
         if !isRead {
             cluster.checker.report(
-                .comesBack, "\(topic): not everything that was acknowledged could be read")
+                .comesBack, "\(topic): some acknowledged records could not be read")
         }
         // Wait for unacknowledged records, which may follow the last acknowledged one.
         cluster.time.pass(.seconds(1))

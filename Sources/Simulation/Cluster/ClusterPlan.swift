@@ -63,7 +63,7 @@ public struct ClusterPlan: Sendable {
             both > 0
             ? "\(both) combined"
             : "\(controllers.count)+\(members.count - controllers.count)"
-        return shape + (keepsVotersInLog ? ", voters in the log" : "")
+        return shape + (keepsVotersInLog ? ", dynamic quorum" : "")
     }
 
     // MARK: Settings of a node

@@ -60,7 +60,7 @@ public final class SimulatedCluster {
             return try NodeConfiguration.parse(
                 properties, hostName: SimulatedNode.host(of: member.id))
         } catch {
-            preconditionFailure("the simulated nodes' settings are valid: \(error)")
+            preconditionFailure("invalid settings for a simulated node: \(error)")
         }
     }
 
@@ -91,7 +91,7 @@ public final class SimulatedCluster {
     }
 
     public func heal() {
-        timeline.add("all links work")
+        timeline.add("all links are restored")
         network.healAll()
     }
 

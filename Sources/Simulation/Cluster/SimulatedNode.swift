@@ -112,7 +112,7 @@ public final class SimulatedNode: @unchecked Sendable {
                 try properties.write(in: directory, on: fileSystem, now: time.wallTime)
             }
         } catch {
-            preconditionFailure("an empty disk can be formatted: \(error)")
+            preconditionFailure("cannot format an empty disk: \(error)")
         }
         installer.end()
     }
@@ -165,7 +165,7 @@ public final class SimulatedNode: @unchecked Sendable {
             transport: SimulatedTransport(network, process),
             entropy: SimulatedEntropy(seed: entropy.next()), dataLoops: dataLoops,
             metadataLoop: metadataLoop, controllerListenerLoop: hasListenerLoop ? loops.last : nil)
-        timeline.add("node \(id.rawValue) starts, life \(life)")
+        timeline.add("node \(id.rawValue) starts, incarnation \(life)")
         do throws(StartError) {
             let server = try BrokerServer.start(
                 configuration, world: world, logging: logging(), metrics: Metrics(),
@@ -234,7 +234,7 @@ public final class SimulatedNode: @unchecked Sendable {
         loop.afterTurn = { [checker, disk] in
             guard let standing = server.standingFacts(on: loop) else { return }
             if standing.hasOfflineDirectory, !disk.hasFailed, loop.process.isAlive {
-                checker.report(.soundNodesRun, "node \(life.node.rawValue) gives up a directory")
+                checker.report(.soundNodesRun, "node \(life.node.rawValue) took a healthy directory offline")
             }
             let isSuspect = checker.observe(standing, of: life.node) {
                 server.standingImage(on: loop)
@@ -261,7 +261,7 @@ public final class SimulatedNode: @unchecked Sendable {
         guard process.isAlive else { return }
         timeline.add("node \(id.rawValue) fails: \(cause)")
         if !disk.hasFailed {
-            checker.report(.soundNodesRun, "node \(id.rawValue) ends: \(cause)")
+            checker.report(.soundNodesRun, "node \(id.rawValue) exited: \(cause)")
         }
         failure = cause
         process.end()
@@ -308,14 +308,14 @@ public final class SimulatedNode: @unchecked Sendable {
 
     /// Pauses the process, as SIGSTOP does.
     public func pause() {
-        timeline.add("node \(id.rawValue) is stopped")
+        timeline.add("node \(id.rawValue) is paused")
         process?.pause()
     }
 
     /// Resumes the process, as SIGCONT does.
     public func resume() {
         guard isPaused else { return }
-        timeline.add("node \(id.rawValue) goes on")
+        timeline.add("node \(id.rawValue) is resumed")
         process?.resume()
     }
 }

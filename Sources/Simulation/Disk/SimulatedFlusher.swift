@@ -125,7 +125,7 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
 
     private static func own(_ file: any File) -> SimulatedFile {
         guard let file = file as? SimulatedFile else {
-            preconditionFailure("a simulated world has simulated files")
+            preconditionFailure("a simulated flusher requires a SimulatedFile")
         }
         return file
     }

@@ -182,11 +182,11 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
                     let bytes = try file.read(at: offset, count: count)
                     guard bytes.count == count else {
                         return finish(
-                            .failed(error(.failed, "\(file.path) ended before the piece")))
+                            .failed(error(.failed, "\(file.path) is shorter than the region to send")))
                     }
                     // The simulator does not model the page cache, so it verifies every file region.
                     if let check, check.wholeBytes(bytes) == nil {
-                        return finish(.failed(error(.failed, "\(file.path) is damaged")))
+                        return finish(.failed(error(.failed, "\(file.path) is corrupt")))
                     }
                     queue.append(bytes)
                 } catch {

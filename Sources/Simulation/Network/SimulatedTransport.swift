@@ -64,7 +64,7 @@ public final class SimulatedTransport: Transport, @unchecked Sendable {
 
     private static func own(_ loop: any Loop) -> SimulatedLoop {
         guard let loop = loop as? SimulatedLoop else {
-            preconditionFailure("a simulated world has simulated loops")
+            preconditionFailure("a simulated transport requires a SimulatedLoop")
         }
         return loop
     }

@@ -146,7 +146,7 @@ final class Chores {
         admin.takeProducerID(of: broker) { [self] id in
             guard !producerIDs.insert(id).inserted else { return }
             cluster.checker.report(
-                .producerIDsAreUnique, "broker \(broker.rawValue) gives id \(id) again")
+                .producerIDsAreUnique, "broker \(broker.rawValue) returned producer id \(id) twice")
         }
     }
 

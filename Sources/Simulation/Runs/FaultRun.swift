@@ -196,19 +196,19 @@ public final class FaultRun {
             recover()
         }
         if cluster.time.hasSpun {
-            cluster.checker.report(.ends, "something spins: too many events")
+            cluster.checker.report(.ends, "the event limit was exceeded, which indicates a busy loop")
         }
     }
 
     private func begin() -> Bool {
         cluster.start()
         guard cluster.allServe(within: .seconds(10)) else {
-            cluster.checker.report(.comesBack, "the nodes do not come to serve")
+            cluster.checker.report(.comesBack, "the nodes did not start serving in time")
             return false
         }
         for workload in workloads {
             guard workload.createTopic() else {
-                cluster.checker.report(.comesBack, "topic \(workload.topic) cannot be made")
+                cluster.checker.report(.comesBack, "topic \(workload.topic) could not be created")
                 return false
             }
             let near = cluster.nodes.filter(\.role.isBroker)
@@ -268,7 +268,7 @@ public final class FaultRun {
             }
             return cluster.nodes.allSatisfy { $0.isServing }
         }
-        guard expect(serves, "not all nodes serve again") else { return }
+        guard expect(serves, "some nodes did not resume serving") else { return }
         let decisionTime = cluster.time.now + Self.decisionMax
         _ = cluster.time.pass(atMost: Self.recoveryMax) {
             cluster.checker.want == nil || cluster.time.now > decisionTime && isUndecided
@@ -281,7 +281,7 @@ public final class FaultRun {
         let settles = cluster.time.pass(atMost: Self.settlingMax) {
             (voterChores?.finish() ?? true) && chores.isIdle && workloads.allSatisfy(\.isIdle)
         }
-        guard expect(settles, "producers or operators do not come to an end") else { return }
+        guard expect(settles, "the producers or admin clients did not finish") else { return }
         for workload in workloads { workload.check() }
     }
 

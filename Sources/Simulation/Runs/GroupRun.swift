@@ -82,7 +82,7 @@ public final class GroupRun {
     public var summary: String {
         "\(cluster.verdict), \(kind) group, \(cluster.time.eventCount) events in "
             + "\(cluster.timeline.elapsed) s, \(faultCount) faults, \(memberCount) members, "
-            + "\(book.assignmentCount) partitions given, \(book.commitCount) commits, trace "
+            + "\(book.assignmentCount) partitions assigned, \(book.commitCount) commits, trace "
             + String(cluster.time.trace.hash, radix: 16)
     }
 
@@ -184,16 +184,16 @@ public final class GroupRun {
         let settles = cluster.time.pass(atMost: Self.settlingMax) { [self] in
             book.ownedCount == shareCount && book.shares.count == min(count, shareCount)
         }
-        guard expect(settles, "the members share \(book.shares) of \(shareCount)")
+        guard expect(settles, "the members own \(book.shares) of \(shareCount) partitions")
         else {
             return
         }
-        guard expect(workload.stop(), "the producers do not come to an end") else { return }
+        guard expect(workload.stop(), "the producers did not finish") else { return }
         guard kind != .streams else { return }
         let isRead = cluster.time.pass(atMost: .seconds(60)) { [self] in
             places.allSatisfy { book.position(of: $0) >= workload.history.end(of: $0) }
         }
-        _ = expect(isRead, "not everything is read")
+        _ = expect(isRead, "the group did not consume all records")
     }
 
     private func expect(_ condition: Bool, _ cause: String) -> Bool {

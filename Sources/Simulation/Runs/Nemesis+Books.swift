@@ -95,7 +95,7 @@ extension Nemesis {
             case .powerLoss: losePower(node)
             }
             node.disk.replacementFault = nil
-            cluster.timeline.add("node \(node.id.rawValue) can write its books again")
+            cluster.timeline.add("node \(node.id.rawValue) can write its checkpoints again")
             cluster.time.schedule(after: pause) { node.start() }
         }
     }

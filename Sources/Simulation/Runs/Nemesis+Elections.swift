@@ -6,7 +6,7 @@ extension Nemesis {
     /// campaign in one term, and voters crash right after voting. A voter that fails to persist its vote then votes
     /// twice.
     func beginStorm() {
-        cluster.timeline.add("a storm of elections begins")
+        cluster.timeline.add("an election storm begins")
         stormUntil = cluster.time.now + .seconds(cluster.draw(1...5))
         let controllers = cluster.nodes.filter(\.role.isController)
         for from in controllers {
@@ -45,7 +45,7 @@ extension Nemesis {
         cluster.isolate(leader)
         whenLeaderIsCutOff(leader)
         cluster.time.schedule(after: .milliseconds(cluster.draw(500...4_000))) { [cluster] in
-            cluster.timeline.add("node \(id.rawValue) is back")
+            cluster.timeline.add("node \(id.rawValue) is reconnected")
             for other in cluster.nodes where other !== leader {
                 cluster.network.heal(leader.host, other.host)
             }
@@ -60,7 +60,7 @@ extension Nemesis {
             cluster.nodes.first { $0.id == id }
         }
         guard let last = inSync.popLast() else { return }
-        cluster.timeline.add("node \(last.id.rawValue) is to be the last in sync of \(place)")
+        cluster.timeline.add("node \(last.id.rawValue) will be the last ISR member of \(place)")
         var delay = Duration.zero
         for node in inSync {
             delay += .milliseconds(cluster.draw(50...600))

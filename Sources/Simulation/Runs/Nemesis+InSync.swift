@@ -30,7 +30,7 @@ extension Nemesis {
     ) {
         let delay = Duration.milliseconds(cluster.draw(400...2_500))
         cluster.timeline.add(
-            "node \(leader.id.rawValue) asks for \(joiner.id.rawValue) in an ISR, \(delay) late")
+            "node \(leader.id.rawValue) adds \(joiner.id.rawValue) to an ISR; request delayed by \(delay)")
         line.delay(until: cluster.time.now + delay)
         soon { [self] in
             switch cluster.draw(0...2) {
@@ -50,7 +50,7 @@ extension Nemesis {
     ) {
         let delay = Duration.milliseconds(cluster.draw(200...900))
         cluster.timeline.add(
-            "node \(leader.id.rawValue) asks for \(joiner.id.rawValue) in an ISR, and is not answered"
+            "node \(leader.id.rawValue) adds \(joiner.id.rawValue) to an ISR; the response is dropped"
         )
         let network = cluster.network
         network.delayAll(from: line.remoteHost, to: leader.host, port: line.port, by: delay)
@@ -77,7 +77,7 @@ extension Nemesis {
             let header = try RequestHeader(request: &reader)
             request = try AlterPartitionRequest(from: &reader, version: header.requestApiVersion)
         } catch {
-            preconditionFailure("a node writes requests that can be read: \(error)")
+            preconditionFailure("cannot decode a node's AlterPartition request: \(error)")
         }
         for topic in request.topics {
             for asked in topic.partitions {

@@ -145,7 +145,7 @@ final class Nemesis {
             node.disk.forgetPowerFailure()
             cluster.checker.distrust(node.id)
             node.disk.liesAboutSyncs = cluster.draw(0...1) == 0
-            fault = "is not to be trusted"
+            fault = "may ignore fsync"
         }
         cluster.timeline.add("disk of node \(node.id.rawValue) \(fault)")
     }
@@ -202,7 +202,7 @@ final class Nemesis {
         forgetful = node.id
         cluster.checker.noteDamage(of: place, on: node.id)
         cluster.timeline.add(
-            "disk of node \(node.id.rawValue) forgets a bit of \(place) at "
+            "disk of node \(node.id.rawValue) flips a bit of \(place) at "
                 + "\(batch.offsets.lowerBound.rawValue), byte \(byte) of the batch")
         node.disk.flipBit(
             cluster.draw(0...7), ofByte: batch.bytes.lowerBound + byte, in: batch.path)
@@ -274,7 +274,7 @@ final class Nemesis {
         let others = others(than: node)
         let other = others[cluster.draw(0...others.count - 1)]
         cluster.timeline.add(
-            "connections of node \(node.id.rawValue) to \(other.id.rawValue) are gone there")
+            "connections of node \(node.id.rawValue) to \(other.id.rawValue) become half-open")
         cluster.network.breakSilently(at: node.host, to: other.host)
     }
 
@@ -284,7 +284,7 @@ final class Nemesis {
         let other = others[cluster.draw(0...others.count - 1)]
         let delay = Duration.milliseconds(cluster.draw(20...3_000))
         cluster.timeline.add(
-            "a connection from node \(node.id.rawValue) to \(other.id.rawValue) is late by \(delay)"
+            "a connection from node \(node.id.rawValue) to \(other.id.rawValue) is delayed by \(delay)"
         )
         cluster.network.delayOne(from: node.host, to: other.host, by: delay)
     }

@@ -12,91 +12,91 @@ public enum Regressions {
     private static let long = FaultRun.Size(nodeCount: 5, faultTime: .seconds(40))
 
     private static let ofFaults: [(seed: UInt64, bug: String)] = [
-        (20, "a client slept until its call's deadline once metadata had named no broker"),
-        (45, "a replica whose disk was exchanged while it led last never got its place again"),
-        (46, "the same"), (49, "the same"),
-        (69, "the checker believed a follower's memory after its power had failed"),
-        (97, "the checker missed what a leader committed in the turn in which it stood down"),
+        (20, "a client waited for its request deadline after metadata listed no broker"),
+        (45, "a last leader whose disk was replaced never rejoined its partition"),
+        (46, "same bug as the previous seed"), (49, "same bug as the previous seed"),
+        (69, "the checker trusted a follower's in-memory state after a power loss"),
+        (97, "the checker missed a commit in the turn in which the leader stepped down"),
         (101, "a broker behind a cut link kept its lease while a reset got it fenced"),
-        (130, "the checker did not remember what was on a disk that was taken out"),
-        (163, "the checker took a batch with a torn offset for one of the log"),
-        (174, "the same, of the quorum"), (177, "a lease outlived a fence, behind a slow link"),
-        (99, "a leader committed without an eligible replica, by a minimum of before"),
-        (217, "a broker never learned where a controller was that it knew by name at its start"),
+        (130, "the checker did not keep the contents of a replaced disk"),
+        (163, "the checker treated a batch with a torn offset as part of the log"),
+        (174, "same bug, in the metadata log"), (177, "a fenced broker on a slow link kept its lease"),
+        (99, "a leader committed without an ELR member, using a stale min.insync.replicas"),
+        (217, "a broker never learned the address of a controller whose id it knew at startup"),
         (
             297,
             "the checker learned late that a follower need not sync any more; "
-                + "a start took a truncation for damage, and its broker lost its eligibility"
+                + "startup mistook a truncation for corruption, so the broker left the ELR"
         ),
-        (748, "the checker took for committed in an epoch what is of it and was committed later"),
-        (114, "the checker believed what a damaged batch says of its own end"),
-        (150, "a damaged batch took the directory offline into which its replica was moved"),
+        (748, "the checker attributed a commit to the record's epoch, not the committing epoch"),
+        (114, "the checker trusted the last offset of a corrupt batch"),
+        (150, "a corrupt batch took the target directory of a replica move offline"),
         (
             687,
-            "a directory that failed while its broker ran counted as gone, and its log was there twice"
+            "a directory that failed at runtime counted as removed, so its log was duplicated"
         ),
-        (753, "a log believed where a damaged batch claims to end, and trapped when it rolled"),
-        (985, "a follower waited half a minute on a connection that its leader did not know"),
-        (198, "the nemesis took the power of a disk that lies"),
+        (753, "a log trusted the last offset of a corrupt batch and crashed when it rolled"),
+        (985, "a follower waited 30 seconds on a half-open connection to its leader"),
+        (198, "the fault injector cut the power of a disk that ignores fsync"),
         (
             423,
-            "the checker believed in a state between two records of a batch; "
-                + "a power loss brought back what was cut off, below a checkpointed high watermark"
+            "the checker checked an intermediate state within a batch; "
+                + "a power loss restored truncated records below a checkpointed high watermark"
         ),
         (192, "a sync of a directory that had been renamed took a whole disk offline"),
         (
             123,
-            "batches below the start of a log were taken for damaged, and what follows them was refused"
-        ), (153, "the same"),
+            "batches below the start of a log counted as corrupt, so later batches were rejected"
+        ), (153, "same bug as the previous seed"),
         (
             6,
-            "the checker compared what lies below the start of a log; "
-                + "a recovery cut a log at a bit that had flipped below the recovery point"
+            "the checker compared records below the log start offset; "
+                + "recovery truncated a log at a flipped bit below the recovery point"
         ),
-        (78, "a deleted topic's log on a dead disk was taken for a second one of its namesake"),
-        (339, "the checker missed that a leader counts on a replica that has just been removed"),
+        (78, "a deleted topic's log on a dead disk counted as a duplicate of a recreated topic's log"),
+        (339, "the checker missed that a leader may rely on a replica that was just removed"),
         (
             345,
-            "who copied a compacted log did not know where epochs begin: a replica kept what was never committed"
-        ), (573, "a producer wrote again what its broker had written and forgotten"),
-        (1_483, "two topics of one name took a directory that did not say whose it is"),
-        (1_743, "the checker looked for a topic where its deleted namesake had come back"),
-        (1_863, "the checker wanted in sync who is sent away before it has come"),
-        (415, "the checker took an old vote for one of the disk that came since"),
+            "a copy of a compacted log lacked epoch start offsets, so a replica kept uncommitted records"
+        ), (573, "a producer's retry was duplicated after the broker lost its producer state"),
+        (1_483, "two topics with the same name claimed a directory without a topic id"),
+        (1_743, "the checker read the restored log of a deleted topic with the same name"),
+        (1_863, "the checker required a replica to be in sync that was removed while being added"),
+        (415, "the checker attributed an old vote to the replacement disk"),
         (
             701,
-            "a leader that was cut off heard of a lower minimum before it heard of its successor"
+            "an isolated leader applied a lower min.insync.replicas before learning of its successor"
         ),
         (
             197,
-            "a controller that resigned had a successor that fenced before its last answers were worth nothing"
+            "the successor of a resigned controller fenced brokers before their leases expired"
         ),
         (
             1_798_116_256,
-            "a leader that had been stopped and replaced told a consumer that its position is out of range"
+            "a leader that was paused and replaced returned OFFSET_OUT_OF_RANGE to a consumer"
         ),
-        (225, "a log that was never synced was taken for a second one of its namesake"),
+        (225, "a log that was never synced counted as a duplicate of a recreated topic's log"),
         (
             1_798_123_830,
-            "whoever was eligible beside the new leader still was when that could commit alone"
+            "ELR members stayed eligible after the new leader could commit without them"
         ),
         (
             1_798_121_501,
-            "the checker wanted a leader to step down whose disk hung, and two syncs in turn hung twice as long"
+            "the checker expected a leader with a hung disk to step down; consecutive syncs doubled a stall"
         ),
-        (1_362, "a session went on promising what its follower had cut off, which joined the ISR"),
-        (465, "a follower was never asked for again whose hold had ended by itself"),
+        (1_362, "a fetch session kept a truncated offset, so its follower joined the ISR"),
+        (465, "a follower was never proposed for the ISR again after its backoff expired"),
         (
             4_215,
-            "a leader did not repair what lay above a high watermark that waited for the repair"
+            "a leader did not repair corruption above a high watermark that waited for the repair"
         ),
-        (5_655, "a move went on with a copy of which a power loss had emptied a segment"),
-        (6_003, "a leader sent a reader to a follower for ever whose retention had gone further"),
+        (5_655, "a replica move resumed from a copy in which a power loss had emptied a segment"),
+        (6_003, "a leader kept redirecting a consumer to a follower with a higher log start offset"),
         (
             771,
-            "a compacted log that had moved was at the mercy of a recovery until the next checkpoint"
+            "recovery could truncate a moved compacted log until the next checkpoint"
         ),
-        (2_930, "a controller with a full disk gave leases after it was deposed"),
+        (2_930, "a controller with a full disk granted leases after it was deposed"),
         (23_000_205, "the checker read a deleted topic's log from a failed directory"),
         (26_123_046, "the check of a cut-off leader applied its limit after a second fault"),
         (17_982_951, "an older recovery point checkpoint overwrote a newer one after a truncation"),
@@ -105,23 +105,23 @@ public enum Regressions {
     private static let ofGroups: [(seed: UInt64, bug: String)] = [
         (
             1_798_135_992,
-            "an instance's name went to a new member while its owner was still leaving"
+            "a group instance id went to a new member while its owner was still leaving"
         ),
         (
             1_798_186_992,
-            "the next coordinator fenced a static member by an id that had been told and not stored"
+            "the next coordinator fenced a static member whose id was returned but not persisted"
         ),
         (
             1_798_287_672,
-            "a member whose only connection was to a broker that is cut off asked it for the coordinator for ever"
+            "a member connected only to an isolated broker retried FindCoordinator there forever"
         ),
         (17_982_992, "the checker assumed that no outage outlasts a member's session"),
     ]
 
     private static let ofLongFaults: [(seed: UInt64, bug: String)] = [
-        (1_798_196_374, "a log that had lost its topic's id with the power became its namesake's"),
-        (1_798_145_553, "the checker missed that a leader heard of a smaller ISR as it ended"),
-        (1_798_153_944, "a node did not start whose mended disk had the old log of a replica"),
-        (1_798_153_836, "the checker let no reader begin anew whose next record was given up"),
+        (1_798_196_374, "a recreated topic adopted a log that lost its topic id in a power loss"),
+        (1_798_145_553, "the checker missed that a leader learned of a smaller ISR as it stepped down"),
+        (1_798_153_944, "a node failed to start when its recovered disk had a replica's old log"),
+        (1_798_153_836, "the checker did not let a consumer reset after its next record was deleted"),
     ]
 }

@@ -14,24 +14,24 @@ public struct SeedOrder: Equatable, Sendable {
                         --shares | --streams | --slow] [--timeline] [--twice] [--until-failure]
                         [--nodes N] [--seconds N]
 
-        Plays seeds, 1-200 if none are named; `regressions` are those that ever failed. One line
-        for each; one that breaks a rule shows which, what happened before, and how to play it
-        again. The exit code is then 1.
+        Runs the given seeds (default: 1-200) and prints one line for each. `regressions` selects
+        the seeds that failed in the past. For a failing seed, the output shows the violated
+        invariant, the preceding events and the command to reproduce it. The exit code is then 1.
 
-        Of eight seeds five are of all faults that there are, one is of members of a group, one of
-        transactions, and one of members of a share group, unless all are to be of one kind:
+        By default, five of every eight seeds test general faults, one tests consumer groups, one
+        transactions and one share groups. The first six options select one kind for all seeds:
 
-        --faults     producers and readers of their own, operators, and every fault
-        --groups     consumers share topics as members of a group
-        --transactions   producers commit and abort
-        --shares     consumers share records as members of a share group
-        --streams    threads of an application share its tasks
+        --faults     producers, standalone consumers and admin operations under all faults
+        --groups     consumer groups
+        --transactions   transactional producers that commit and abort
+        --shares     share groups
+        --streams    streams groups
         --slow       all disks or all links are slow at once, and the cluster must stay available
-        --timeline   show all that happened
-        --twice      play each seed twice: the same history must come
-        --until-failure  play no more once a seed has failed
-        --nodes      clusters of so many combined nodes, 3 to 9; else the seed draws them
-        --seconds    faults strike for so long, in virtual time; else 15 s
+        --timeline   print every event
+        --twice      run each seed twice and check that the traces match
+        --until-failure  stop after the first failing seed
+        --nodes      number of combined nodes, 3 to 9 (default: chosen by the seed)
+        --seconds    duration of fault injection in virtual seconds (default: 15)
         """
 
     /// Parses command-line arguments. Returns nil if they are invalid.

@@ -24,7 +24,7 @@ public struct SeedResult {
             if again.cluster.time.trace != run.cluster.time.trace {
                 isFaultless = false
                 summary = "FAILED, " + summary
-                details.append("seedHasOneHistory: played again it was \(again.summary)")
+                details.append("seedIsDeterministic: the second run had a different trace: \(again.summary)")
             }
         }
         if order.showsTimeline {
@@ -36,7 +36,7 @@ public struct SeedResult {
         }
         if !isFaultless {
             let words = play.words.joined(separator: " ")
-            details.append("play it again: make simulate SEED='\(words)'")
+            details.append("to reproduce: make simulate SEED='\(words)'")
         }
         return SeedResult(
             seed: play.seed, isFaultless: isFaultless, summary: summary,

@@ -81,7 +81,7 @@ public final class ShareRun {
     public var summary: String {
         "\(cluster.verdict), share group, \(cluster.time.eventCount) events in "
             + "\(cluster.timeline.elapsed) s, \(faultCount) faults, \(memberCount) members, "
-            + "\(book.deliveryCount) deliveries, \(book.doneCount) done with, trace "
+            + "\(book.deliveryCount) deliveries, \(book.doneCount) acknowledged, trace "
             + String(cluster.time.trace.hash, radix: 16)
     }
 
@@ -191,7 +191,7 @@ public final class ShareRun {
         guard !cluster.time.isHalted else { return }
         for member in members { member.settleDown() }
         transactor?.finish()
-        guard expect(workload.stop(), "the producers do not come to an end") else { return }
+        guard expect(workload.stop(), "the producers did not finish") else { return }
         let settles = cluster.time.pass(atMost: Self.settlingMax) { [self] in
             transactor?.isDone != false && transactions?.isAllRead != false
                 && workload.partitions.allSatisfy {
@@ -201,7 +201,7 @@ public final class ShareRun {
         let ends = workload.partitions.map {
             "\(book.start(of: $0).rawValue) of \(workload.history.end(of: $0).rawValue)"
         }
-        guard expect(settles, "the group has come to \(ends)") else { return }
+        guard expect(settles, "the share start offsets only reached \(ends)") else { return }
         transactions?.judge()
         for place in workload.partitions {
             guard let key = cluster.checker.key(of: place) else { continue }

@@ -28,7 +28,7 @@ extension SimulatedCluster {
     ) {
         start()
         guard allServe(within: .seconds(10)), workload.createTopic() else {
-            checker.report(.comesBack, "the nodes do not come to serve")
+            checker.report(.comesBack, "the nodes did not start serving in time")
             return
         }
         begin()
@@ -38,6 +38,6 @@ extension SimulatedCluster {
             strike()
         }
         recover()
-        if time.hasSpun { checker.report(.ends, "something spins: too many events") }
+        if time.hasSpun { checker.report(.ends, "the event limit was exceeded, which indicates a busy loop") }
     }
 }

@@ -123,7 +123,7 @@ public final class TransactionRun {
         } else if !cluster.time.isHalted {
             let count = producers.filter(\.isDone).count
             cluster.checker.report(
-                .transactionsEnd, "\(count) of \(producers.count) producers have committed at last")
+                .transactionsEnd, "\(count) of \(producers.count) producers finished committing")
         }
     }
 }

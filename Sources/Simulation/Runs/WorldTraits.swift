@@ -77,9 +77,9 @@ struct WorldTraits {
             (forgets, "bits flip"), (compacts, "compaction"),
             (hasTwoDirectories, "two directories"), (reassigns, "reassignment"),
             (changesVoters, "voters change"),
-            (retains, "retention"), (empties, "empty logs"), (readsNearby, "near replicas"),
-            (losesPowerAtCuts, "power fails at cuts"), (troublesBooks, "books fail"),
-            (troublesISRs, "ISRs are struck"), (paddingBytes > 0, "large records"),
+            (retains, "retention"), (empties, "empty logs"), (readsNearby, "follower fetching"),
+            (losesPowerAtCuts, "power loss after truncation"), (troublesBooks, "checkpoint faults"),
+            (troublesISRs, "ISR faults"), (paddingBytes > 0, "large records"),
             (lacksDescriptors, "few descriptors"),
         ]
         return words.filter(\.0).map { ", \($0.1)" }.joined()

@@ -32,7 +32,7 @@ struct EventWorks {
     /// Returns the closure and frees its slot. The event must not have been cancelled.
     mutating func take(_ slot: Int) -> Work {
         guard let work = slots[slot].work else {
-            preconditionFailure("what was called off is not at the top")
+            preconditionFailure("a cancelled event must not be at the top of the heap")
         }
         free(slot)
         return work

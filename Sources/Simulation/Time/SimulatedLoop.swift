@@ -71,7 +71,7 @@ public final class SimulatedLoop: Loop, @unchecked Sendable {
 
     @discardableResult
     public func arm(at deadline: Instant, _ work: @escaping () -> Void) -> TimerID {
-        precondition(isCurrent, "only work that runs on the loop may touch it")
+        precondition(isCurrent, "this method must be called on the event loop")
         let id = timers.add(Work(work))
         if deadline != .distantFuture {
             timers.set(id, event: time.schedule(at: deadline) { self.timerDue(id) })
@@ -80,12 +80,12 @@ public final class SimulatedLoop: Loop, @unchecked Sendable {
     }
 
     public func disarm(_ timer: TimerID) {
-        precondition(isCurrent, "only work that runs on the loop may touch it")
+        precondition(isCurrent, "this method must be called on the event loop")
         if let event = timers.remove(timer)?.event { time.cancel(event) }
     }
 
     public func atEndOfTurn(_ work: @escaping () -> Void) {
-        precondition(isCurrent, "only work that runs on the loop may touch it")
+        precondition(isCurrent, "this method must be called on the event loop")
         endOfTurn.append(Work(work))
     }
 

@@ -62,7 +62,7 @@ public final class VirtualTime: @unchecked Sendable {
 
     /// Runs `work` on behalf of `owner` and returns the simulated time that it consumed.
     func run(as owner: AnyObject, _ work: () -> Void) -> Duration {
-        precondition(current == nil, "one thing happens at a time")
+        precondition(current == nil, "simulated work must not be nested")
         current = owner
         lag = .zero
         defer {

@@ -64,9 +64,9 @@ struct Arguments: Sendable {
         let attached = parts.count > 1 ? String(parts[1]) : nil
         switch flag.kind {
         case .gone(let instead):
-            throw .usage("\(given) is gone: use \(instead)")
+            throw .usage("\(given) was removed. Use \(instead) instead.")
         case .notYet(let missing):
-            throw .failed("\(given) needs \(missing), which this version does not serve yet")
+            throw .failed("\(given) requires \(missing), which is not supported yet")
         case .onOff:
             guard attached == nil else { throw .usage("\(given) takes no value") }
             valuesByName[flag.name] = []

@@ -10,16 +10,16 @@ internal import Ports
 /// the node receives the engine's signals directly.
 enum ContainerStart: Tool {
     static let name = "container-start"
-    static let summary = "Start a node as its environment says (KAFKA_NODE_ID, ..., CLUSTER_ID)."
+    static let summary = "Start a node that is configured by KAFKA_* environment variables."
     static let scripts: [String] = []
     static let helpCode: Int32 = ExitCode.success
     static let flags = [
         Flag(
-            "mounted", .value("directory"), "Where a server.properties may be (/mnt/shared/config)."
+            "mounted", .value("directory"), "The directory of a mounted server.properties. Default: /mnt/shared/config."
         ),
         Flag(
             "config-dir", .value("directory"),
-            "Where the node's file is written (/opt/kafka/config)."),
+            "The directory for the generated server.properties. Default: /opt/kafka/config."),
         Flag("configure", .value("file"), "Only write the configuration to this file."),
         Flag("launch", .value("file"), "Start the node from a file that --configure wrote."),
         Flag(
@@ -168,8 +168,8 @@ enum ContainerStart: Tool {
         guard node.staticVoters.isEmpty, node.isController else { return [] }
         if !isFormatted {
             host.output.error(
-                "This controller knows no voters: it waits for a quorum that is formed elsewhere. To form "
-                    + "one, set KAFKA_CONTROLLER_QUORUM_VOTERS, or STORAGE_FORMAT_ARGS to --standalone on one "
+                "No voters are configured, so this controller waits to join an existing quorum. To form "
+                + "one, set KAFKA_CONTROLLER_QUORUM_VOTERS, or STORAGE_FORMAT_ARGS to --standalone on one "
                     + "controller or to the same --initial-controllers … on all.")
         }
         return ["--no-initial-controllers"]

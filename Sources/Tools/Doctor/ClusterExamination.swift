@@ -2,7 +2,7 @@ internal import Client
 internal import Model
 
 /// The collector of the `ClusterFacts` that `martlet doctor` checks. If a request fails, its data is omitted or the
-/// failure is recorded as a fact.
+/// failure is recorded in the snapshot.
 struct ClusterExamination: Sendable {
     /// The client for topic metadata and for requests to specific brokers.
     let admin: Admin
@@ -52,7 +52,7 @@ struct ClusterExamination: Sendable {
         do { runtime = try host.runtime() } catch {
             throw .disconnected(
                 peer: client.bootstrapServers.map(\.description).joined(separator: ", "),
-                cause: "no client can be made")
+                cause: "the client could not be created")
         }
         let admin = Admin(client, runtime: runtime)
         do {

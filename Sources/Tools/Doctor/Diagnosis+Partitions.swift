@@ -45,18 +45,18 @@ extension Diagnosis {
                 .error, "leaderless",
                 "\(partitions.count) partitions have no leader: all of their in-sync replicas are offline.",
                 evidence: "\(names(partitions)) wait for broker \(list(brokers))",
-                remedy: "start broker \(list(brokers)); if it is lost for good, martlet "
+                remedy: "start broker \(list(brokers)); if it is permanently lost, run martlet "
                     + "leader-election --election-type unclean, which loses records")
         }
         if !hopeless.isEmpty {
             findings.append(
                 Finding(
                     .error, "leaderless",
-                    "\(hopeless.count) partitions have no leader, and no replica that may lead.",
+                    "\(hopeless.count) partitions have no leader and no eligible replica.",
                     evidence: names(hopeless),
                     remedy:
-                        "look at the log directories of their replicas; martlet leader-election "
-                        + "--election-type unclean takes the replica that is there, and may lose "
+                        "check the log directories of their replicas; martlet leader-election "
+                        + "--election-type unclean elects any available replica and may lose "
                         + "records"))
         }
         return findings
@@ -116,7 +116,7 @@ extension Diagnosis {
             findings.append(
                 Finding(
                     .error, "below-min-isr",
-                    "\(belowMinimum.count) partitions refuse writes with acks=all.",
+                    "\(belowMinimum.count) partitions reject writes with acks=all.",
                     evidence: "\(names(belowMinimum)): fewer replicas in sync than "
                         + "min.insync.replicas",
                     remedy: "start broker \(list(missing)); if it is running, read its log to see "
@@ -142,13 +142,13 @@ extension Diagnosis {
         case .offlineDirectory(let id):
             what = "because a log directory of broker \(id.rawValue) has failed"
             remedy =
-                "repair the disk and restart broker \(id.rawValue), or take the directory out of "
+                "repair the disk and restart broker \(id.rawValue), or remove the directory from "
                 + "log.dirs"
         case .behind(let id):
-            what = "because broker \(id.rawValue), which runs, does not keep up with their leaders"
+            what = "because broker \(id.rawValue) is running but lags behind their leaders"
             remedy =
-                "see that broker \(id.rawValue) reaches the leaders' inter-broker listeners, and "
-                + "that disk and network are not at their limit"
+                "check that broker \(id.rawValue) can reach the leaders' inter-broker listeners, and "
+                + "that its disk and network are not saturated"
         }
         return Finding(
             .warning, "under-replicated",
@@ -177,7 +177,7 @@ extension Diagnosis {
             let value = brokers.map(\.value).max() ?? 0
             return Finding(
                 .error, "replication-factor",
-                "\(name) asks for \(value) brokers; \(count) are registered.",
+                "\(name) requires \(value) brokers, but only \(count) are registered.",
                 evidence: "as set on broker \(list(brokers.map(\.broker)))",
                 remedy: "set \(name) to at most \(count), or run more brokers")
         }
@@ -187,8 +187,8 @@ extension Diagnosis {
         let names = facts.topics.filter(\.allowsUncleanElection).map(\.description.name)
         return finding(
             names, .warning, "unclean-election",
-            "may be led by a replica that lacks acknowledged records, which are lost then.",
-            "set unclean.leader.election.enable=false, and allow a single election, if it must be, by "
+            "allow unclean leader election, which can lose acknowledged records.",
+            "set unclean.leader.election.enable=false; if an unclean election is needed, run "
                 + "martlet leader-election --election-type unclean")
     }
 
@@ -223,15 +223,15 @@ extension Diagnosis {
         }
         return finding(
             single, .warning, "replication-factor",
-            "have a single replica: they stop, or are lost, with one broker.",
+            "have a single replica: one broker failure makes them unavailable or loses data.",
             "add replicas with martlet reassign-partitions")
             + finding(
                 impossible, .warning, "min-insync-replicas",
-                "ask for more replicas in sync than they have.",
+                "have a min.insync.replicas above their replication factor.",
                 "lower min.insync.replicas, or add replicas")
             + finding(
                 tight, .warning, "min-insync-replicas",
-                "refuse writes with acks=all as soon as one broker is away.",
+                "reject writes with acks=all as soon as one broker is down.",
                 "set min.insync.replicas below the number of replicas")
     }
 
@@ -258,7 +258,7 @@ extension Diagnosis {
             return Finding(
                 .error, "failed-directory", "A log directory of broker \(id) is offline.",
                 evidence: "\(directory.path): \(directory.error.name)",
-                remedy: "repair the disk and restart broker \(id), or take the directory out of "
+                remedy: "repair the disk and restart broker \(id), or remove the directory from "
                     + "log.dirs")
         }
         guard let total = directory.totalBytes, let usable = directory.usableBytes, total > 0 else {
@@ -279,7 +279,7 @@ extension Diagnosis {
             evidence: "\(path): \(usable) of \(total) bytes are free, "
                 + "\(Format.fixed(share * 100, 1)) %",
             remedy:
-                "lower retention.bytes or retention.ms, move replicas away, or give it more space")
+                "lower retention.bytes or retention.ms, move replicas away, or add disk space")
     }
 }
 

@@ -18,9 +18,9 @@ enum Diagnosis {
         return [
             Finding(
                 .error, "topics-unknown",
-                "No broker told its topics: their partitions were not examined.",
+                "The topics could not be listed, so their partitions were not checked.",
                 evidence: failure.description,
-                remedy: "mend what else was found, then examine again")
+                remedy: "fix the other findings, then run the check again")
         ]
     }
 
@@ -40,7 +40,7 @@ enum Diagnosis {
                     .error, "fenced-broker",
                     "Broker \(id) is fenced: it is down, frozen, disconnected or still starting.",
                     evidence: "\(evidence) (\(address))",
-                    remedy: "start it, or read its log; if it is gone for good: martlet cluster "
+                    remedy: "start it, or read its log; if it is decommissioned, run martlet cluster "
                         + "unregister --id \(id)")
             }
             switch facts.reach[node.id] ?? .notAsked {
@@ -64,8 +64,8 @@ enum Diagnosis {
                     .error, "silent-broker",
                     "Broker \(id) accepts connections but does not respond: it is frozen or overloaded.",
                     evidence: "\(address): \(reason)" + staleLeadership(of: node.id, facts),
-                    remedy: "look at the process of broker \(id), its log and its disks, and start "
-                        + "it anew if it does not go on")
+                    remedy: "check the process of broker \(id), its log and its disks, and restart "
+                    + "it if it does not recover")
             case .otherCluster(let cluster):
                 return Finding(
                     .error, "advertised-listener",
@@ -77,10 +77,10 @@ enum Diagnosis {
                 return Finding(
                     .error, "advertised-listener",
                     "The address that broker \(id) advertises leads to another broker.",
-                    evidence: "who answers at \(address) is not broker \(id)",
+                    evidence: "the server at \(address) is not broker \(id)",
                     remedy:
-                        "give each broker advertised.listeners of its own; behind one address only "
-                        + "a different port for each can work")
+                        "give each broker its own advertised.listeners; brokers that share a host "
+                        + "need different ports")
             }
         }
     }
@@ -125,9 +125,9 @@ enum Diagnosis {
                 Finding(
                     present > majority ? .warning : .error, "quorum-majority",
                     present > majority
-                        ? "Controller \(ids) does not follow the quorum."
-                        : "Controller \(ids) does not follow: one more lost and the quorum stops.",
-                    evidence: "\(present) of \(count) voters follow, \(majority) are needed; "
+                        ? "Controller \(ids) is not fetching from the quorum leader."
+                        : "Controller \(ids) is not fetching. One more failure will stop the quorum.",
+                    evidence: "\(present) of \(count) voters are active, \(majority) are needed; "
                         + "last fetches: "
                         + absent.map { "\($0.id.rawValue) at \($0.lastFetch.rawValue)" }
                         .joined(separator: ", "),
@@ -138,14 +138,14 @@ enum Diagnosis {
                 Finding(
                     .warning, "quorum-size", "The quorum is a single controller.",
                     evidence: "voters: \(quorum.leaderID.rawValue)",
-                    remedy: "run three, which go on when one is lost"))
+                    remedy: "run three controllers to tolerate one failure"))
         } else if count % 2 == 0 {
             findings.append(
                 Finding(
                     .warning, "quorum-size",
-                    "An even number of voters bears no more losses than one voter less.",
+                    "An even number of voters tolerates no more failures than one voter fewer.",
                     evidence: "\(count) voters, \(majority) are needed",
-                    remedy: "run \(count - 1) or \(count + 1)"))
+                    remedy: "run \(count - 1) or \(count + 1) controllers"))
         }
         return findings
     }
@@ -168,10 +168,10 @@ enum Diagnosis {
                 findings.append(
                     Finding(
                         .warning, "clock-skew",
-                        "The clock of controller \(quorum.leaderID.rawValue) and of this machine differ.",
-                        evidence: "there it is \(leader.lastFetch.rawValue), here "
+                        "The clocks of controller \(quorum.leaderID.rawValue) and this machine differ.",
+                        evidence: "controller time \(leader.lastFetch.rawValue), local time "
                             + "\(facts.now.rawValue): \(skew.inMilliseconds) ms",
-                        remedy: "have both kept by NTP"))
+                        remedy: "synchronize both clocks with NTP"))
             }
         }
         let ahead = facts.newestTimes.filter { $0.time - facts.now > aheadMax }
@@ -181,7 +181,7 @@ enum Diagnosis {
                 Finding(
                     .warning, "clock-skew",
                     "\(ahead.count == 1 ? "A partition has" : "\(ahead.count) partitions have") records "
-                        + "dated in the future: retention by time will keep them too long.",
+                        + "with future timestamps: time-based retention will keep them too long.",
                     evidence: "\(worst.partition) has one \(seconds) s ahead of this machine",
                     remedy: "correct the clock of the producer, or limit "
                         + "message.timestamp.after.max.ms"))

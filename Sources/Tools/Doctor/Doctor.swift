@@ -6,13 +6,13 @@ internal import Model
 /// problems. Each finding states the problem, the evidence and the remedy.
 enum Doctor: Tool {
     static let name = "doctor"
-    static let summary = "Look for what is wrong with a cluster, or with a node before it starts."
+    static let summary = "Diagnose problems in a cluster, or in a node before it starts."
     static let scripts: [String] = []
     static let helpCode = ExitCode.success
     static let flags = [
         Flag.bootstrapServer, Flag.commandConfig,
         Flag(
-            "config", .value("file"), "Examine this server.properties instead, on its machine.",
+            "config", .value("file"), "Check this local server.properties instead of a cluster.",
             letter: "c"),
         Flag("json", "Write one JSON object instead of text."),
         Flag.timeout,

@@ -11,9 +11,9 @@ enum NodeDiagnosis {
             findings.append(
                 Finding(
                     .warning, "quorum-size",
-                    "An even number of voters bears no more losses than one voter less.",
+                    "An even number of voters tolerates no more failures than one voter fewer.",
                     evidence: "controller.quorum.voters has \(voters)",
-                    remedy: "name \(voters - 1) or \(voters + 1)"))
+                    remedy: "list \(voters - 1) or \(voters + 1) voters"))
         }
         let pairs = [
             ("min.insync.replicas", "default.replication.factor"),
@@ -28,7 +28,7 @@ enum NodeDiagnosis {
             findings.append(
                 Finding(
                     .warning, "replication-factor",
-                    "\(least) asks for more replicas in sync than new topics have.",
+                    "\(least) exceeds the replication factor of new topics.",
                     evidence: "\(least)=\(node.settings.int(least)), "
                         + "\(factor)=\(node.settings.int(factor))",
                     remedy: "raise \(factor), or lower \(least)"))
@@ -52,8 +52,8 @@ enum NodeDiagnosis {
             guard hasRemotePeers || isOpen else { return nil }
             return Finding(
                 hasRemotePeers ? .error : .warning, "advertised-listener",
-                "The listener \(endpoint.listener) is advertised under an address of this machine "
-                    + "only: clients elsewhere are sent to themselves.",
+                "The listener \(endpoint.listener) advertises a loopback address, so remote "
+                + "clients cannot connect to it.",
                 evidence: "\(endpoint)",
                 remedy:
                     "set advertised.listeners to a name that clients and the other nodes resolve")

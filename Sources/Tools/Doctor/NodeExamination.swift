@@ -22,14 +22,14 @@ struct NodeExamination: Sendable {
         } catch {
             let findings = error.problems.map { problem in
                 Finding(
-                    .error, "configuration", "\(problem.name) keeps the node from starting.",
+                    .error, "configuration", "\(problem.name) prevents the node from starting.",
                     evidence: problem.description, remedy: "it must be \(problem.allowed)")
             }
             return DoctorReport(findings: findings, examined: [("files", 1)])
         }
         var findings = node.warnings.map { warning in
             Finding(
-                .warning, "configuration", "\(warning.name) has no effect as it stands.",
+                .warning, "configuration", "\(warning.name) has no effect in this configuration.",
                 evidence: warning.reason, remedy: "correct it in \(path), or remove it")
         }
         let directories = directories(of: node)
@@ -89,7 +89,7 @@ struct NodeExamination: Sendable {
                 if let mismatch {
                     found.findings.append(
                         Finding(
-                            .error, "directory", "\(directory) is another node's or cluster's.",
+                            .error, "directory", "\(directory) belongs to another node or cluster.",
                             evidence: "\(MetaProperties.fileName) of \(directory)", remedy: mismatch
                         ))
                 }
@@ -115,8 +115,8 @@ struct NodeExamination: Sendable {
         } catch {
             found.findings.append(
                 Finding(
-                    .warning, "disk-space", "It is not known how full a disk is.",
-                    evidence: error.description, remedy: "look at \(directory)"))
+                    .warning, "disk-space", "The free disk space could not be determined.",
+                    evidence: error.description, remedy: "check \(directory)"))
         }
     }
 
@@ -131,7 +131,7 @@ struct NodeExamination: Sendable {
             guard limit < Self.descriptorsWanted else { return [] }
             return [
                 Finding(
-                    .warning, "file-limit", "The node may open few files and connections.",
+                    .warning, "file-limit", "The file descriptor limit is too low.",
                     evidence: "the hard limit of this process is \(limit)",
                     remedy:
                         "raise it to \(Self.descriptorsWanted) or more: LimitNOFILE= of systemd, "
@@ -140,8 +140,8 @@ struct NodeExamination: Sendable {
         } catch {
             return [
                 Finding(
-                    .warning, "file-limit", "The limit of open files is not known.",
-                    evidence: error.reason, remedy: "look at ulimit -n -H")
+                    .warning, "file-limit", "The file descriptor limit could not be read.",
+                    evidence: error.reason, remedy: "check ulimit -n -H")
             ]
         }
     }
@@ -164,9 +164,9 @@ struct NodeExamination: Sendable {
             }
             findings.append(
                 Finding(
-                    .error, "port", "The port of the listener \(endpoint.listener) is taken.",
+                    .error, "port", "The port of the listener \(endpoint.listener) is in use.",
                     evidence: "\(address): \(stranger)",
-                    remedy: "stop what runs there, or choose another port in listeners"))
+                    remedy: "stop the process that uses it, or choose another port in listeners"))
         }
         return findings
     }
@@ -179,17 +179,17 @@ struct NodeExamination: Sendable {
         guard case .connected(let found) = await contact(peer) else {
             return nil
         }
-        guard let found else { return "what answers is no server of Kafka's protocol" }
-        guard found == clusterID else { return "a node of cluster \(found) answers" }
+        guard let found else { return "the server does not speak the Kafka protocol" }
+        guard found == clusterID else { return "a node of cluster \(found) is listening" }
         guard !peer.isController else { return nil }
         do {
             var client = ClientConfiguration(bootstrapServers: [peer.address])
             client.tls = peer.tls
             let answer = try await ClusterExamination.probe(
                 peer.address, for: node.nodeID, client, host)
-            return answer.isExpected ? nil : "another node of the cluster answers"
+            return answer.isExpected ? nil : "another node of the cluster is listening"
         } catch {
-            return "it answers, and then fails: \(error.description)"
+            return "the server responded, but the probe failed: \(error.description)"
         }
     }
 
@@ -240,7 +240,7 @@ struct NodeExamination: Sendable {
                 problem = error
             }
             return Finding(
-                .error, "certificates", "The listener \(listener) cannot be encrypted.",
+                .error, "certificates", "TLS cannot be set up for the listener \(listener).",
                 evidence: "\(problem)", remedy: "correct ssl.* in \(path), or the files it names")
         }
     }
@@ -256,7 +256,7 @@ struct NodeExamination: Sendable {
             await admin.close()
             return contact
         } catch {
-            return .silent(reason: "no client can be made")
+            return .silent(reason: "the client could not be created")
         }
     }
 
@@ -289,7 +289,7 @@ struct NodeExamination: Sendable {
                 findings.append(
                     Finding(
                         .error, "other-cluster", "A controller belongs to another cluster.",
-                        evidence: "\(address) is of cluster \(found), log.dirs of \(clusterID)",
+                        evidence: "\(address) belongs to cluster \(found), log.dirs to \(clusterID)",
                         remedy: "correct the addresses of the controllers, or log.dirs"))
             }
         }
@@ -299,10 +299,10 @@ struct NodeExamination: Sendable {
                 Finding(
                     isNobody ? .warning : .note, "controllers",
                     isNobody
-                        ? "No other controller answers from here."
-                        : "\(silent.count) of \(others.count) controllers do not answer from here.",
+                        ? "No other controller is reachable from this machine."
+                        : "\(silent.count) of \(others.count) controllers are unreachable.",
                     evidence: silent.joined(separator: "; "),
-                    remedy: "start them, or see that this machine reaches them"))
+                    remedy: "start them, or check the network path from this machine"))
         }
         return findings
     }

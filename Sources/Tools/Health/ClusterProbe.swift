@@ -24,7 +24,7 @@ actor ClusterProbe {
             return .microseconds(50) * partitions
         }
 
-        /// Returns the facts, or throws the reason why there are none.
+        /// Returns the snapshot, or throws the reason why the probe failed.
         func get() throws(ToolFailure) -> ClusterFacts {
             switch self {
             case .facts(let facts): return facts

@@ -10,21 +10,21 @@ enum Jmx: Tool {
     static let flags = [
         Flag(
             "jmx-url", .value("url"),
-            "Where the node serves its metrics: \(MetricsAddress.standard) if not given."),
+            "The URL of the node's metrics endpoint. Default: \(MetricsAddress.standard)."),
         Flag(
             "object-name", .values("name"),
-            "An object, or a pattern with * and ?; may be given several times. All if not given."),
+            "An MBean name, or a pattern with * and ?. Repeatable. Default: all."),
         Flag("attributes", .value("name,..."), "Only these attributes."),
         Flag("one-time", .optional("true"), "Print once."),
         Flag(
             "reporting-interval", .value("ms"),
-            "How often to print: 2000; a negative number is --one-time."),
+            "The interval between reports. A negative value prints once. Default: 2000."),
         Flag("report-format", .value("format"), "original, properties, csv or tsv."),
         Flag(
             "date-format", .value("pattern"),
-            "How the time is written, as Java's SimpleDateFormat has it; else milliseconds."),
-        Flag("wait", "Wait until all objects are there, if none is named by a pattern."),
-        Flag("jmx-auth-prop", .value("user=password"), "No effect: metrics ask for no password."),
+            "The timestamp format, as a SimpleDateFormat pattern. Default: epoch milliseconds."),
+        Flag("wait", "Wait until all requested MBeans exist. Does not apply to patterns."),
+        Flag("jmx-auth-prop", .value("user=password"), "Ignored. Metrics require no password."),
         Flag("jmx-ssl-enable", .value("false"), "Metrics are served without TLS."),
     ]
 
@@ -32,7 +32,7 @@ enum Jmx: Tool {
         _ arguments: Arguments, on host: ToolHost
     ) async throws(ToolFailure) -> Int32 {
         guard arguments.value("jmx-ssl-enable")?.lowercased() != "true" else {
-            throw .failed("Metrics are served without TLS: leave --jmx-ssl-enable out.")
+            throw .failed("Metrics are served without TLS. Remove --jmx-ssl-enable.")
         }
         let address = try MetricsAddress(arguments.value("jmx-url") ?? MetricsAddress.standard)
         let report = try BeanReport(arguments)
@@ -108,7 +108,7 @@ struct BeanReport {
         }
         let missing = (attributes ?? []).filter { name in !keys.contains { $0.attribute == name } }
         if !missing.isEmpty {
-            output.error("Nothing here has the attributes \(missing.joined(separator: ", ")).")
+            output.error("No selected MBean has the attributes \(missing.joined(separator: ", ")).")
         }
         if layout == .original {
             output.line(
@@ -204,7 +204,7 @@ struct BeanReport {
         var cells = [("time", date?.render(time) ?? "\(time.rawValue)")]
         for key in keys {
             guard let value = beans.attributes[key.bean]?[key.attribute] else {
-                throw .failed("\(key.bean) is not there any more.")
+                throw .failed("The MBean \(key.bean) no longer exists.")
             }
             cells.append((key.description, value))
         }

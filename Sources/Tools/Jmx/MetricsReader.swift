@@ -15,11 +15,11 @@ struct MetricsAddress: Hashable, Sendable, CustomStringConvertible {
     init(_ text: String) throws(ToolFailure) {
         guard !text.hasPrefix("service:jmx:") else {
             throw .failed(
-                "There is no JMX here, as there is no JVM: give where the node serves its metrics "
-                    + "(http.listener), --jmx-url \(Self.standard)")
+                "Martlet has no JVM and does not support JMX. Pass the node's metrics URL "
+                + "(http.listener), as in --jmx-url \(Self.standard)")
         }
         guard text.hasPrefix("http://") else {
-            throw .usage("'\(text)' is no address of metrics; write \(Self.standard)")
+            throw .usage("'\(text)' is not a metrics URL. Use the form \(Self.standard)")
         }
         let rest = text.dropFirst(7)
         let slash = rest.firstIndex(of: "/") ?? rest.endIndex
@@ -27,7 +27,7 @@ struct MetricsAddress: Hashable, Sendable, CustomStringConvertible {
         let path = rest[slash...]
         // Reject spaces and control characters, because a line break would inject a second HTTP request.
         guard path.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) else {
-            throw .usage("'\(text)' is no address of metrics; write \(Self.standard)")
+            throw .usage("'\(text)' is not a metrics URL. Use the form \(Self.standard)")
         }
         self.path = path.isEmpty || path == "/" ? "/metrics" : String(path)
     }
@@ -91,19 +91,19 @@ struct MetricsReader: Sendable {
         var end = 0
         while !answer[end...].starts(with: [13, 10, 13, 10]) {
             end += 1
-            guard end < answer.count else { throw .unreachable("the answer ends early") }
-            guard end < headMax else { throw .refused("the answer is not HTTP") }
+            guard end < answer.count else { throw .unreachable("the response is truncated") }
+            guard end < headMax else { throw .refused("the response is not HTTP") }
         }
         let head = String(decoding: answer[..<end], as: UTF8.self).split(separator: "\r\n")
         let words = head.first?.split(separator: " ", maxSplits: 1) ?? []
         guard words.count == 2, words[0].hasPrefix("HTTP/") else {
-            throw .refused("the answer is not HTTP")
+            throw .refused("the response is not HTTP")
         }
-        guard words[1].hasPrefix("200") else { throw .refused("the answer is '\(words[1])'") }
+        guard words[1].hasPrefix("200") else { throw .refused("the HTTP status is '\(words[1])'") }
         let body = answer[(end + 4)...]
         let length = head.first { $0.lowercased().hasPrefix("content-length:") }?
             .split(separator: ":").last.flatMap { Int($0.filter { $0 != " " }) }
-        if let length, body.count < length { throw .unreachable("the answer ends early") }
+        if let length, body.count < length { throw .unreachable("the response is truncated") }
         return String(decoding: body, as: UTF8.self)
     }
 }
@@ -158,9 +158,9 @@ private final class MetricsCall: ConnectionHandler {
         switch reason {
         case .failed(let error): return .failure(.unreachable(error.reason))
         case .closedLocally where answer.count > MetricsReader.pageMax:
-            return .failure(.refused("the answer is too long"))
+            return .failure(.refused("the response is too large"))
         case .closedLocally, .idle, .invalidFrame:
-            return .failure(.unreachable("no whole answer in time"))
+            return .failure(.unreachable("the response timed out"))
         case .closedByPeer: break
         }
         do {

@@ -16,7 +16,7 @@ enum MetadataShell: Tool {
     static let helpCode = ExitCode.success
     static let flags = [
         Flag(
-            "snapshot", .value("file"), "The .checkpoint file, or a .log file of the metadata.",
+            "snapshot", .value("file"), "A metadata snapshot (.checkpoint) or log segment.",
             letter: "s", isRequired: true)
     ]
 
@@ -142,7 +142,7 @@ enum MetadataShell: Tool {
                 try replay.replay(try records(of: batch), endingAt: position(of: batch))
             }
             guard sequence.position > 0 else {
-                throw ToolFailure.failed("\(path) holds no batch: it is no snapshot")
+                throw ToolFailure.failed("\(path) is not a snapshot: it contains no record batch")
             }
             return replay.published
         } catch let failure as ToolFailure {
@@ -150,7 +150,7 @@ enum MetadataShell: Tool {
         } catch let error as FileError {
             throw .failed("\(path): \(error.reason)")
         } catch {
-            throw .failed("\(path) is no snapshot of the metadata, or is damaged: \(error)")
+            throw .failed("\(path) is not a metadata snapshot, or is corrupt: \(error)")
         }
     }
 

@@ -16,13 +16,13 @@ struct ShellSession {
         ("cat", "cat FILE...", "Show files."),
         ("cd", "cd [DIRECTORY]", "Change the directory; without one, to the root."),
         ("exit", "exit", "Leave the shell."),
-        ("find", "find [PATH...]", "List all that is below."),
+        ("find", "find [PATH...]", "List paths recursively."),
         ("help", "help", "Show the commands."),
-        ("history", "history [NUMBER]", "Show the last lines."),
+        ("history", "history [NUMBER]", "Show the most recent commands."),
         ("ls", "ls [PATH...]", "List directories."),
         ("man", "man COMMAND", "Show what a command does."),
-        ("pwd", "pwd", "Show the directory."),
-        ("tree", "tree [PATH...]", "Show all that is below, with what is in the files."),
+        ("pwd", "pwd", "Show the current directory."),
+        ("tree", "tree [PATH...]", "Show directories and file contents recursively."),
     ]
 
     let tree: MetadataTree
@@ -73,7 +73,7 @@ struct ShellSession {
         var count = history.count
         if let word = words.first {
             guard let number = Int(word), number >= 0 else {
-                return .failure("history: \(word) is no number")
+                return .failure("history: \(word) is not a number")
             }
             count = number
         }

@@ -61,7 +61,7 @@ struct Progress {
         var line = "\(done) of \(total) \(what)"
         guard done > 0, seconds > 0 else { return line }
         let rate = Double(done) / seconds
-        line += ", \(Format.fixed(rate, 1)) a second"
+        line += ", \(Format.fixed(rate, 1)) per second"
         if done < total { line += ", \(Format.fixed(Double(total - done) / rate, 0)) s left" }
         return line
     }

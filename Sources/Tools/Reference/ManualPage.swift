@@ -8,13 +8,13 @@ enum ManualPage {
         if !page.synopsis.isEmpty { lines.append(escaped(page.synopsis)) }
         lines.append("[flags]")
         if let script = page.scripts.first {
-            lines += [".SH DESCRIPTION", "Called as", ".B \(escaped(script))", "it is the same."]
+            lines += [".SH DESCRIPTION", "Also available as", ".B \(escaped(script))", "with the same options."]
         }
         lines.append(".SH OPTIONS")
         for flag in page.shownFlags {
             lines += [".TP", ".B \(escaped(flag.usage))", escaped(flag.explanation)]
             let older = flag.aliases.map { "--\($0)" }.joined(separator: ", ")
-            if !older.isEmpty { lines.append("Older names: \(escaped(older)).") }
+            if !older.isEmpty { lines.append("Deprecated names: \(escaped(older)).") }
         }
         lines += [".SH SEE ALSO", ".BR martlet (1)"]
         return lines.joined(separator: "\n") + "\n"

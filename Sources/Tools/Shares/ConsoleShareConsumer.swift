@@ -15,24 +15,24 @@ enum ConsoleShareConsumer: Tool {
         Flag(
             "command-property", .values("k=v"), "A consumer property.",
             aliases: ["consumer-property"]),
-        Flag("topic", .value("name"), "The topic to read.", isRequired: true),
-        Flag("group", .value("id"), "The share group: console-share-consumer if not given."),
-        Flag("max-messages", .value("number"), "End after so many."),
-        Flag("timeout-ms", .value("ms"), "End if no record comes for so long."),
-        Flag("reject", "Reject records: nobody gets them again."),
-        Flag("release", "Release records: they are delivered again."),
+        Flag("topic", .value("name"), "The topic to consume.", isRequired: true),
+        Flag("group", .value("id"), "The share group. Default: console-share-consumer."),
+        Flag("max-messages", .value("number"), "Exit after this many records."),
+        Flag("timeout-ms", .value("ms"), "Exit if no record arrives in this time."),
+        Flag("reject", "Reject records, so that they are not redelivered."),
+        Flag("release", "Release records for redelivery."),
         Flag(
-            "reject-message-on-error", "Reject a record that cannot be read, instead of ending."),
+            "reject-message-on-error", "Reject unreadable records instead of exiting."),
         Flag("formatter", .value("class"), "Default- or NoOpMessageFormatter."),
         Flag(
-            "formatter-property", .values("k=v"), "How records are printed.",
+            "formatter-property", .values("k=v"), "A formatter property, such as print.key=true.",
             aliases: ["property"]),
-        Flag("formatter-config", .value("file"), "How records are printed, as properties."),
+        Flag("formatter-config", .value("file"), "A file of formatter properties."),
         Flag(
             "key-deserializer", .value("class"),
-            "What keys are: StringDeserializer, LongDeserializer, ..."),
-        Flag("value-deserializer", .value("class"), "What values are, likewise."),
-        Flag("enable-systest-events", "No effect; kept for scripts."),
+            "The key deserializer, such as StringDeserializer or LongDeserializer."),
+        Flag("value-deserializer", .value("class"), "The value deserializer."),
+        Flag("enable-systest-events", "Ignored. Accepted for compatibility."),
     ]
 
     static func run(
@@ -93,7 +93,7 @@ private struct SharePrinter {
         self.output = output
     }
 
-    /// Prints records until the limit is reached, no record arrives within the timeout `patience`, or the user
+    /// Prints records until the limit is reached, no record arrives within `patience`, or the user
     /// interrupts the tool. Returns an error message if a failure ended the loop.
     mutating func run(
         _ consumer: ShareConsumer, _ topic: Identifier, patience: Duration?

@@ -1,7 +1,7 @@
 internal import Client
 internal import Model
 
-/// The content of `martlet status`, derived from a probe's facts. This type performs no I/O.
+/// The content of `martlet status`, derived from a probe's snapshot. This type performs no I/O.
 struct StatusReport: Sendable {
     /// The overall state of the cluster. Consumer lag does not affect it.
     enum Health: String, Sendable {

@@ -9,18 +9,18 @@ enum StreamsApplicationReset: Tool {
     static let flags =
         [
             Flag(
-                "application-id", .value("id"), "The application's id, and its group's.",
+                "application-id", .value("id"), "The application.id, which is also the group id.",
                 isRequired: true),
             Flag.bootstrapServer, Flag.commandConfig,
-            Flag("input-topics", .values("topic,..."), "Topics it reads; their offsets are reset."),
+            Flag("input-topics", .values("topic,..."), "The input topics whose offsets are reset."),
             Flag(
                 "intermediate-topics", .values("topic,..."),
-                "Topics it writes and reads, to be passed over: outdated."),
+                "Deprecated. Intermediate topics, whose offsets are reset to the end."),
             Flag(
                 "internal-topics", .values("topic,..."),
-                "Delete only these of the topics that Kafka Streams made."),
-            Flag("force", "Remove members that the group still has."),
-        ] + StreamsOffsets.flags + [Flag("dry-run", "Only show what would be done.")]
+                "Delete only these internal topics."),
+            Flag("force", "Remove the group's remaining members."),
+        ] + StreamsOffsets.flags + [Flag("dry-run", "Show the actions without performing them.")]
 
     static func run(
         _ arguments: Arguments, on host: ToolHost

@@ -25,7 +25,7 @@ enum StreamsGroups: Tool {
                 "With --describe: show the group state. With --list: show states, or filter by them."
             ),
             Flag("verbose", "With --describe: show more columns."),
-            Flag("topology", .notYet(needs: "topologies as clients of Kafka 4.4 tell them"), ""),
+            Flag("topology", .notYet(needs: "the topology descriptions of Kafka 4.4"), ""),
             Flag(
                 "input-topic", .values("topic[:0,1]"),
                 "An input topic, optionally with partitions. Repeatable."),

@@ -4,13 +4,13 @@ internal import Model
 /// The part of `kafka-streams-application-reset` that resets the committed offsets of the application's group.
 struct StreamsOffsets {
     static let flags = [
-        Flag("to-earliest", "To the oldest record: the default."),
-        Flag("to-latest", "To the end."),
-        Flag("to-offset", .value("offset"), "To this offset."),
-        Flag("shift-by", .value("n"), "By so many records, back if negative."),
-        Flag("to-datetime", .value("time"), "To a time: YYYY-MM-DDThh:mm:ss.sss"),
-        Flag("by-duration", .value("duration"), "To so long ago: PnDTnHnMnS"),
-        Flag("from-file", .value("file"), "As lines of topic,partition,offset say."),
+        Flag("to-earliest", "Reset to the earliest offset. This is the default."),
+        Flag("to-latest", "Reset to the latest offset."),
+        Flag("to-offset", .value("offset"), "Reset to this offset."),
+        Flag("shift-by", .value("n"), "Shift the current offset by n, which may be negative."),
+        Flag("to-datetime", .value("time"), "Reset to this time: YYYY-MM-DDThh:mm:ss.sss"),
+        Flag("by-duration", .value("duration"), "Reset to this duration before now: PnDTnHnMnS"),
+        Flag("from-file", .value("file"), "Reset to a CSV file of topic,partition,offset."),
     ]
 
     let group: Identifier
@@ -195,7 +195,7 @@ struct StreamsOffsets {
             throw .failed("ERROR: Error parsing reset plan CSV file. It is empty,")
         }
         if let stranger = read.keys.sorted().first(where: { !partitions.contains($0) }) {
-            throw .failed("ERROR: The reset plan names \(stranger), which is no input.")
+            throw .failed("ERROR: The reset plan names \(stranger), which is not an input partition.")
         }
         var plan: [(partition: TopicPartition, offset: Offset)] = []
         for partition in partitions {

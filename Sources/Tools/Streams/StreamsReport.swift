@@ -94,7 +94,7 @@ enum StreamsReport {
                 member.clientID.text, tasks(member.assignment) + tasks(member.target, "TARGET-"),
             ]
         }
-        // Kafka prints no space after the topology epoch, but its column width leaves room for one.
+        // Kafka prints no space after the topology epoch, but its column width includes one.
         return GroupReport.table(
             [header] + rows,
             widths: [GroupReport.width([group.id.text]), 25, 14, ids, 15, 15] + ends)

@@ -16,9 +16,9 @@ enum Up: Tool {
     static let heedsInterruption = true
     static let helpCode: Int32 = ExitCode.success
     static let flags = [
-        Flag("nodes", .value("number"), "How many nodes, 1 to 9 (3)."),
-        Flag("base-port", .value("port"), "Client port of the first node (9092)."),
-        Flag("dir", .value("directory"), "Where everything is kept (./martlet-data)."),
+        Flag("nodes", .value("number"), "The number of nodes, 1 to 9. Default: 3."),
+        Flag("base-port", .value("port"), "The first node's client port. Default: 9092."),
+        Flag("dir", .value("directory"), "The data directory. Default: ./martlet-data."),
         Flag("kill", .value("node"), "Kill a node of the cluster that runs in --dir (SIGKILL)."),
         Flag("start", .value("node"), "Restart a stopped node of the cluster that runs in --dir."),
     ]

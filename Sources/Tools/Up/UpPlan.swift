@@ -82,7 +82,7 @@ struct UpPlan: Sendable {
         let port = properties["base.port"] ?? "?"
         guard nodes == String(nodeCount), port == String(basePort) else {
             throw .failed(
-                "\(directory) holds a cluster made with --nodes \(nodes) --base-port \(port): pass "
+                "\(directory) holds a cluster created with --nodes \(nodes) --base-port \(port): pass "
                     + "the same values, or choose another --dir")
         }
     }

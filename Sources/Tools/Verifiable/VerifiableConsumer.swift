@@ -14,19 +14,19 @@ enum VerifiableConsumer: Tool {
         Flag.bootstrapServer,
         Flag.consumerConfig,
         Flag("command-property", .values("k=v"), "A consumer property."),
-        Flag("topic", .value("name"), "The topic to read.", isRequired: true),
+        Flag("topic", .value("name"), "The topic to consume.", isRequired: true),
         Flag("group-id", .value("id"), "The group.", isRequired: true),
-        Flag("group-instance-id", .value("id"), "Keep the membership over a restart."),
+        Flag("group-instance-id", .value("id"), "The instance id for static membership."),
         Flag("group-protocol", .value("protocol"), "classic (the default) or consumer."),
-        Flag("group-remote-assignor", .value("name"), "The coordinator's assignor."),
-        Flag("max-messages", .value("number"), "How many records; -1: until interrupted."),
-        Flag("session-timeout", .value("ms"), "Of a classic member; 30000 if not given."),
-        Flag("verbose", "Tell of each record."),
-        Flag("enable-autocommit", "Commit by time instead of after each read."),
-        Flag("reset-policy", .value("policy"), "Without an offset: earliest, latest or none."),
+        Flag("group-remote-assignor", .value("name"), "The server-side assignor."),
+        Flag("max-messages", .value("number"), "The number of records, or -1 for no limit."),
+        Flag("session-timeout", .value("ms"), "The classic session timeout. Default: 30000."),
+        Flag("verbose", "Print an event for each record."),
+        Flag("enable-autocommit", "Commit periodically instead of after each poll."),
+        Flag("reset-policy", .value("policy"), "auto.offset.reset: earliest, latest or none."),
         Flag(
             "assignment-strategy", .value("class"),
-            "Of a classic group, by name or Java's class; range if not given."),
+            "The assignor of a classic group, by name or Java class. Default: range."),
     ]
 
     static func run(

@@ -15,16 +15,16 @@ enum VerifiableProducer: Tool {
         Flag.bootstrapServer,
         Flag.producerConfig,
         Flag("command-property", .values("k=v"), "A producer property."),
-        Flag("topic", .value("name"), "The topic to write to.", isRequired: true),
-        Flag("max-messages", .value("number"), "How many records; -1: until interrupted."),
-        Flag("throughput", .value("number"), "Records each second at most; -1: as many as go."),
+        Flag("topic", .value("name"), "The topic to produce to.", isRequired: true),
+        Flag("max-messages", .value("number"), "The number of records, or -1 for no limit."),
+        Flag("throughput", .value("number"), "The maximum records per second, or -1 for no limit."),
         Flag("acks", .value("number"), "0, 1 or -1 (all in-sync replicas, the default)."),
         Flag(
             "message-create-time", .value("ms"),
-            "Timestamp of the first record; -1: the time at which each is made.",
+            "The timestamp of the first record, or -1 to use the current time.",
             aliases: ["message.create.time"]),
-        Flag("value-prefix", .value("number"), "Values are this number, a dot, and the number."),
-        Flag("repeating-keys", .value("number"), "Keys from 0 to this number, over and over."),
+        Flag("value-prefix", .value("number"), "Prefix each value with this number and a dot."),
+        Flag("repeating-keys", .value("number"), "Cycle through keys from 0 to this number, exclusive."),
     ]
 
     static func run(

@@ -11,17 +11,17 @@ enum VerifiableShareConsumer: Tool {
     static let lastValueCounts = true
     static let flags = [
         Flag.bootstrapServer, Flag.consumerConfig,
-        Flag("topic", .value("name"), "The topic to read.", isRequired: true),
+        Flag("topic", .value("name"), "The topic to consume.", isRequired: true),
         Flag("group-id", .value("id"), "The share group.", isRequired: true),
-        Flag("max-messages", .value("number"), "How many records; -1: until interrupted."),
-        Flag("verbose", "Tell of each record."),
+        Flag("max-messages", .value("number"), "The number of records, or -1 for no limit."),
+        Flag("verbose", "Print an event for each record."),
         Flag(
             "acknowledgement-mode", .value("mode"),
-            "auto (the default: with the next read), sync or async."),
+            "auto (with the next poll; the default), sync or async."),
         Flag(
             "ack-pattern", .value("types"),
-            "What becomes of records, by their offset: accept, release, reject, renew, ..."),
-        Flag("offset-reset-strategy", .value("name"), "Of the group: earliest or latest."),
+            "The acknowledgement types to cycle through by offset: accept, release, reject, renew."),
+        Flag("offset-reset-strategy", .value("name"), "The group's reset strategy: earliest or latest."),
     ]
 
     static func run(
@@ -94,7 +94,7 @@ enum VerifiableShareConsumer: Tool {
         for word in (arguments.value("ack-pattern") ?? "").split(separator: ",") {
             let name = word.filter { !$0.isWhitespace }.lowercased()
             guard let type = AcknowledgeType.allCases.first(where: { "\($0)" == name }) else {
-                throw .usage("ack-pattern \(word): must be of accept, release, reject, renew")
+                throw .usage("ack-pattern \(word): must be one of accept, release, reject, renew")
             }
             pattern.append(type)
         }

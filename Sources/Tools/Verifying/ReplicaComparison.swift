@@ -59,7 +59,7 @@ struct ReplicaComparison {
         _ pieces: [Piece], of replica: BrokerID, upTo next: Offset
     ) -> Difference? {
         for index in readings.indices where readings[index].replica == replica {
-            precondition(next > readings[index].next, "every step goes on")
+            precondition(next > readings[index].next, "each fetch must advance the offset")
             readings[index].pieces = pieces[...].filter { $0.offsets.lowerBound < end }[...]
             readings[index].next = next
         }
@@ -100,7 +100,7 @@ struct ReplicaComparison {
         guard let lacking, let model, !isCompacted else { return nil }
         return Difference(
             offset: offset,
-            sentence: "replica \(lacking.rawValue) lacks what replica \(model.replica.rawValue) "
+            sentence: "replica \(lacking.rawValue) lacks data that replica \(model.replica.rawValue) "
                 + "has: \(Self.words(model.piece))")
     }
 
@@ -111,7 +111,7 @@ struct ReplicaComparison {
             return "a batch of offsets \(first) to \(last), leader epoch \(piece.epoch.rawValue), "
                 + "checksum \(sums)"
         }
-        return "a record of time \(piece.timestamp.rawValue), checksums \(sums)"
+        return "a record with timestamp \(piece.timestamp.rawValue), checksums \(sums)"
     }
 }
 

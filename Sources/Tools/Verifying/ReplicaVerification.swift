@@ -162,7 +162,7 @@ struct ReplicaVerification: Sendable {
                 // An empty fetch means that no records remain in the range, unless the replica has fallen behind since.
                 guard slice.highWatermark >= range.upperBound else {
                     throw ClientError.refused(
-                        .replicaNotAvailable, message: "it has fallen behind while it was read")
+                        .replicaNotAvailable, message: "the replica fell behind during the fetch")
                 }
                 return ([], range.upperBound)
             }

@@ -12,13 +12,13 @@ enum Verify: Tool {
     static let heedsInterruption = true
     static let flags = [
         Flag.bootstrapServer, Flag.commandConfig,
-        Flag("topic", .values("name"), "A topic to verify; may be given again."),
+        Flag("topic", .values("name"), "A topic to verify. Repeatable."),
         Flag(
-            "topics-include", .value("regex"), "Topics to verify; all if no topic is given.",
+            "topics-include", .value("regex"), "The topics to verify. Default: all.",
             aliases: ["topic-white-list"]),
-        Flag("max-wait-ms", .value("ms"), "No effect: records are there or not."),
-        Flag("fetch-size", .value("bytes"), "Bytes read of a replica at a time."),
-        Flag("report-interval-ms", .value("ms"), "How often to tell how far it is."),
+        Flag("max-wait-ms", .value("ms"), "Ignored. Accepted for compatibility."),
+        Flag("fetch-size", .value("bytes"), "The maximum bytes per fetch from a replica."),
+        Flag("report-interval-ms", .value("ms"), "The interval between progress reports."),
         Flag.timeout,
     ]
 
@@ -54,7 +54,7 @@ enum Verify: Tool {
         } else {
             wanted = Set(names).sorted()
         }
-        guard !wanted.isEmpty else { throw .failed("No topic is there to be verified.") }
+        guard !wanted.isEmpty else { throw .failed("There are no topics to verify.") }
         let described = try await reporting { () async throws(ClientError) in
             try await admin.describeTopics(wanted)
         }

@@ -88,7 +88,7 @@ struct MetadataPublisherTests {
         publisher.loaded([], endingAt: position(10))
         publisher.registered(at: BrokerEpoch(13))
         publisher.committed([], endingAt: position(12))
-        #expect(shard.partitions[key] != nil, "what is committed may still name it")
+        #expect(shard.partitions[key] != nil, "Later records may still create the topic.")
         publisher.committed([], endingAt: position(13))
         #expect(shard.partitions[key] == nil)
     }

@@ -18,7 +18,7 @@ struct RaftDriverTests {
         for name in ["a", "b", "c"] {
             _ = try driver.propose([Told.record(name), Told.record(name)], in: driver.raft.term)
         }
-        #expect(quorum.members[0].told.names == [], "nothing is told before it is on the disk")
+        #expect(quorum.members[0].told.names == [], "Records commit only after a sync.")
         quorum.loop.run(.milliseconds(100))
         #expect(quorum.members[0].told.names == ["a", "a", "b", "b", "c", "c"])
 
@@ -43,7 +43,7 @@ struct RaftDriverTests {
                 #expect(
                     driver.append([Told.record("second")], versions: .newest, in: driver.raft.term)
                         != nil)
-                #expect(driver.raft.log.end == driver.logEndOffset, "the mind knows at once")
+                #expect(driver.raft.log.end == driver.logEndOffset, "Raft sees the append at once.")
             }
         }
         quorum.loop.run(.seconds(5)) { quorum.members.allSatisfy { $0.told.names.count == 2 } }
@@ -100,7 +100,7 @@ struct RaftDriverTests {
         quorum.loop.run(.milliseconds(100))
         quorum.takeSnapshot(leader)
         quorum.loop.run(.milliseconds(50))
-        #expect(driver.raft.log.snapshots.count == 1, "the older one went")
+        #expect(driver.raft.log.snapshots.count == 1, "The older snapshot must be deleted.")
         #expect(driver.raft.log.start > .zero)
 
         try quorum.start(late)

@@ -32,7 +32,7 @@ final class Told: QuorumListener {
 
     func committed(_ batches: [CommittedBatch]) {
         for batch in batches {
-            #expect(batch.baseOffset == position.lastOffset.next, "batches follow each other")
+            #expect(batch.baseOffset == position.lastOffset.next, "Batches must be contiguous.")
             names += batch.records.compactMap(Self.name)
             position = batch.position
             actsWhenTold?(batch)
@@ -235,7 +235,7 @@ final class VirtualQuorum {
             default: break
             }
             guard let request else {
-                Issue.record("a request that is none: \(header)")
+                Issue.record("The request is not a quorum request: \(header)")
                 return
             }
             driver.received(request, clusterID: cluster) { response, bytes in
@@ -250,7 +250,7 @@ final class VirtualQuorum {
                 case .fetchSnapshot(let response):
                     send(FetchSnapshotResponse(response, bytes: bytes, version: version))
                 case .change(let response): send(UpdateRaftVoterResponse(response))
-                case .features: Issue.record("minds do not answer what they support")
+                case .features: Issue.record("Raft must not return a features response.")
                 }
             }
         } catch { Issue.record(error) }

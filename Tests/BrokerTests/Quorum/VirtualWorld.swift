@@ -106,7 +106,7 @@ final class VirtualNetwork: Transport, @unchecked Sendable {
         host: String, port: UInt16, options: SocketOptions, loops: [any Loop],
         accept: @escaping @Sendable (any Connection) -> (any ConnectionHandler)?
     ) throws(NetworkError) -> any Listener {
-        throw NetworkError(.failed, operation: "listen", address: host, reason: "not here")
+        throw NetworkError(.failed, operation: "listen", address: host, reason: "not supported")
     }
 
     func connect(

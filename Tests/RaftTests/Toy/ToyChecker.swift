@@ -20,7 +20,7 @@ struct ToyChecker {
 
     /// Checks that the persisted term never decreases (Q8) and that a node persists at most one vote per term (Q7).
     mutating func persisted(_ state: ElectionState, over before: ElectionState, by id: BrokerID) {
-        #expect(state.term >= before.term, "Q8: the term on disk fell")
+        #expect(state.term >= before.term, "Q8: the persisted term decreased")
         guard let voted = state.voted else { return }
         vote(of: id, for: voted.id, in: state.term)
     }
@@ -73,18 +73,18 @@ struct ToyChecker {
         elections += 1
         #expect(
             Array(node.disk.entries.prefix(committed.count)) == committed,
-            "Q3: leader \(node.id) of \(term) lacks what is committed")
+            "Q3: leader \(node.id) of \(term) lacks committed entries")
     }
 
     /// Checks that truncation removes no committed entry (Q9).
     func truncated(_ node: ToyNode, to end: Int) {
-        #expect(end >= node.highWatermark, "Q9: committed entries were cut")
+        #expect(end >= node.highWatermark, "Q9: committed entries were truncated")
     }
 
     /// Checks a high watermark advance: committed prefixes agree (Q2), a majority has the entries on disk (Q4), the
     /// high watermark increases (Q6), and a leader commits an entry of its own term (Q11).
     mutating func advanced(_ nodes: inout [ToyNode], _ index: Int, to end: Int) {
-        #expect(end > nodes[index].highWatermark, "Q6: the high watermark fell")
+        #expect(end > nodes[index].highWatermark, "Q6: the high watermark decreased")
         nodes[index].highWatermark = end
         let prefix = nodes[index].disk.entries.prefix(end)
         let common = min(end, committed.count)
@@ -101,7 +101,7 @@ struct ToyChecker {
             holders >= voters?.majority ?? 0,
             "Q4: committed without a majority on disk, seed \(seed)")
         if let mind = nodes[index].mind, mind.isLeader {
-            #expect(prefix.last?.term == mind.term.rawValue, "Q11: committed by counting alone")
+            #expect(prefix.last?.term == mind.term.rawValue, "Q11: committed an earlier term's entry directly")
         }
     }
 
@@ -120,7 +120,7 @@ struct ToyChecker {
         for node in nodes where node.highWatermark > 0 && node.mind != nil {
             let common = min(node.highWatermark, committed.count)
             guard node.highWatermark <= committed.count else {
-                Issue.record("a high watermark nobody reached")
+                Issue.record("a high watermark exceeds the committed log")
                 return
             }
             if node.disk.entries.count < common

@@ -9,11 +9,11 @@ extension ToyCluster {
             "persist term=\(state.term.rawValue) leader=\(name(state.leader)) voted=\(name(state.voted?.id))"
         case .send(_, to: let peer, at: _, let request): "→ \(name(peer)) \(describe(request))"
         case .cancel(_, to: let peer): "✗ \(name(peer))"
-        case .reply(_, let response): "answers \(describe(response))"
+        case .reply(_, let response): "responds \(describe(response))"
         case .replyWithRecords(_, _, let range, maxBytes: _):
-            "answers records \(range.lowerBound.rawValue)..<\(range.upperBound.rawValue)"
+            "responds records \(range.lowerBound.rawValue)..<\(range.upperBound.rawValue)"
         case .replyWithSnapshot(_, let answer, let range):
-            "answers snapshot \(answer.id.offset.rawValue) bytes \(range.lowerBound)..<\(range.upperBound)"
+            "responds snapshot \(answer.id.offset.rawValue) bytes \(range.lowerBound)..<\(range.upperBound)"
         case .appendLeaderChange(let change):
             "appends leader-change term=\(change.term.rawValue)"
                 + (change.bootstrap == nil ? "" : " and voters")
@@ -27,9 +27,9 @@ extension ToyCluster {
         case .installSnapshot(let id, size: _): "installs snapshot \(id.offset.rawValue)"
         case .abandonSnapshot(let id): "abandons snapshot \(id.offset.rawValue)"
         case .highWatermarkAdvanced(to: let end): "committed \(end.rawValue)"
-        case .remembers: "remembers"
+        case .remembers: "recovered its lost log data"
         case .leadershipChanged(let now):
-            "believes leader=\(name(now.leader)) term=\(now.term.rawValue)"
+            "reports leader=\(name(now.leader)) term=\(now.term.rawValue)"
         case .report(.roleChanged(from: let from, to: let to, _)): "\(from) ⇒ \(to)"
         case .report(.quorumLost): "lost the quorum"
         case .report(let report): "\(report)"
@@ -76,7 +76,7 @@ extension ToyCluster {
             case .snapshot(let id): return "take snapshot \(id.offset.rawValue)"
             }
         case .fetchSnapshot: return "snapshot"
-        case .change, .features: return "answer"
+        case .change, .features: return "response"
         }
     }
 

@@ -69,7 +69,7 @@ struct ToyEntry: Hashable, CustomStringConvertible {
         while reader.remaining > 0 {
             guard let kind = try? Kind(rawValue: UInt8(bitPattern: reader.int8())),
                 let term = try? reader.int32(), let value = try? reader.int64()
-            else { fatalError("the toy network does not damage bytes") }
+            else { fatalError("the test network must not corrupt bytes") }
             entries.append(ToyEntry(term: term, kind: kind, value: value))
         }
         return entries

@@ -31,7 +31,7 @@ struct ToyPlay {
                 isDynamic: words[0] == "dynamic-voters", seed: 7)
         case "elected": elect(voters: numbers[0])
         case "dynamic":
-            elect(voters: numbers[0], joiners: numbers[1], joinsByItself: words.last == "by-itself")
+            elect(voters: numbers[0], joiners: numbers[1], joinsByItself: words.last == "auto-join")
         case "add": cluster.add(peer, at: node)
         case "add-early": cluster.add(peer, at: node, waitsForCommit: false)
         case "remove": cluster.remove(cluster.key(peer), at: node)
@@ -39,13 +39,13 @@ struct ToyPlay {
             cluster.remove(
                 ReplicaKey(cluster.nodes[peer].id, ToyCluster.directory(peer + 1)), at: node)
         case "wipe": cluster.wipe(node)
-        case "damage": cluster.nodes[node].damage(from: numbers[1])
+        case "corrupt": cluster.nodes[node].damage(from: numbers[1])
         case "supports": cluster.supported[node] = 0...Int16(numbers[1])
         case "upgrade": upgrade(node)
-        case "stranger": cluster.askForVote(in: Term(Int32(numbers[1])), at: node)
+        case "non-voter-vote": cluster.askForVote(in: Term(Int32(numbers[1])), at: node)
         case "move": move(node)
         case "full": cluster.full.insert(node)
-        case "room": cluster.full.remove(node)
+        case "free-space": cluster.full.remove(node)
         case "start": for number in numbers { cluster.start(number - 1) }
         case "settle": settle()
         case "deliver": deliver(from: node, to: peer)
@@ -53,7 +53,7 @@ struct ToyPlay {
         case "cut":
             cluster.cut.insert([node, peer])
             cluster.cut.insert([peer, node])
-        case "mend": cluster.cut = []
+        case "heal": cluster.cut = []
         case "sync": while !cluster.nodes[node].syncs.isEmpty { cluster.finishSync(node) }
         case "append": cluster.append(Int64(numbers[1]), at: node)
         case "crash": cluster.crash(node)

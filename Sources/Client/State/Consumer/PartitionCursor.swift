@@ -3,7 +3,7 @@ internal import Model
 
 /// The consumer's position and fetch state for one partition.
 ///
-///     awaitingPlace ──committed offset──► fetching      (a member of a group begins here)
+///     awaitingCommittedOffset ──OffsetFetch response──► fetching      (a group member starts here)
 ///           │ none
 ///           ▼
 ///     awaitingOffset ──ListOffsets response──► fetching ──offset out of range──► awaitingOffset
@@ -68,7 +68,7 @@ struct PartitionCursor: Sendable {
         position = offset
     }
 
-    /// Creates a cursor for a group-assigned partition. `place` or a seek sets its position later.
+    /// Creates a cursor for a group-assigned partition. The committed offset or a seek sets its position later.
     init(awaitingPlaceIn partition: TopicPartition) {
         self.partition = partition
         state = .awaitingPlace

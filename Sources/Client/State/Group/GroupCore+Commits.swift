@@ -255,7 +255,7 @@ extension GroupCore {
         _ partitions: [TopicPartition], wish: UInt64, within limit: Duration, now: Instant
     ) {
         guard offsetQuestions.count < Self.commitsMax else {
-            let error = ClientError.tooMany(limit: Self.commitsMax, of: "questions for offsets")
+            let error = ClientError.tooMany(limit: Self.commitsMax, of: "offset fetches")
             events.append(.committedOffsets(wish, .failure(error)))
             return
         }

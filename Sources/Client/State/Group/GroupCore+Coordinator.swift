@@ -167,7 +167,7 @@ extension GroupCore {
             guard configuration.instanceID == nil else { return }
             var identity = LeaveGroupRequest.MemberIdentity()
             identity.memberID = memberID
-            identity.reason = phase == .leaving ? "the consumer is closed" : "no poll in time"
+            identity.reason = phase == .leaving ? "the consumer is closed" : "poll timeout expired"
             var request = LeaveGroupRequest()
             request.groupID = configuration.id
             request.members = [identity]

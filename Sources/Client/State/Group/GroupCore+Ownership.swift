@@ -3,7 +3,7 @@ internal import Model
 extension GroupCore {
     /// A reconciliation of the owned partitions with a target assignment.
     ///
-    ///     finishing ──application polls again──► committing ──► telling ──listener is done──► settling ──► (done)
+    ///     finishing ──application polls again──► committing ──► notifyingListener ──► settling ──► (done)
     struct Change {
         enum Stage: Hashable, Sendable {
             /// The application is still processing records of the partitions to revoke.

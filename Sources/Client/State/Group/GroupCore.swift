@@ -14,10 +14,10 @@ internal import WireMessages
 /// Coordinator requests use a dedicated connection, because the coordinator may hold a JoinGroup request for minutes.
 /// Each request is tagged with the current `membership`, and responses for an earlier membership are ignored.
 struct GroupCore {
-    ///     out ──subscribe──► joining ──► (assigning ──►) syncing ──► stable ──► preparing ──► joining
+    ///     unsubscribed ────► joining ──► (assigning ──►) syncing ──► stable ──► preparing ──► joining
     ///                           │ failed                                │ (KIP-848 members go directly
     ///                           └──► waiting ──► joining                │  from waiting to stable)
-    ///     overdue ──poll──► waiting         any ──unsubscribe──► leaving ──► out     any ──► failed
+    ///     pollTimedOut ──poll──► waiting     any ──unsubscribe──► leaving ──► unsubscribed     any ──► failed
     enum Phase: Hashable, Sendable {
         /// The consumer is not a member and is not trying to join.
         case out

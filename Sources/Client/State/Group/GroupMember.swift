@@ -146,7 +146,7 @@ enum ConsumerProtocol {
         do {
             try message.encode(to: &writer, version: version)
         } catch {
-            preconditionFailure("topics of metadata and partitions fit: \(error)")
+            preconditionFailure("the consumer protocol message cannot be encoded: \(error)")
         }
         return writer.finish()
     }

@@ -28,7 +28,7 @@ enum ApiVersionsQuestion {
             return try OutgoingRequest(request).frame(
                 version: version, correlationID: correlationID, clientID: clientID)
         } catch {
-            preconditionFailure("a question of three short strings fits every version: \(error)")
+            preconditionFailure("the ApiVersions request cannot be encoded: \(error)")
         }
     }
 
@@ -42,7 +42,7 @@ enum ApiVersionsQuestion {
             guard code == .unsupportedVersion else {
                 let answer = try ApiVersionsResponse(from: &reader, version: version)
                 guard answer.errorCode == .none else {
-                    return .unusable(reason: "ApiVersions was answered \(answer.errorCode)")
+                    return .unusable(reason: "ApiVersions failed with \(answer.errorCode)")
                 }
                 return .versions(NodeVersions(answer))
             }
@@ -52,7 +52,7 @@ enum ApiVersionsQuestion {
             guard lower >= 0 else { return .unusable(reason: "no common version of ApiVersions") }
             return .askAgain(version: lower)
         } catch {
-            return .unusable(reason: "malformed answer to ApiVersions: \(error)")
+            return .unusable(reason: "malformed ApiVersions response: \(error)")
         }
     }
 }

@@ -5,9 +5,9 @@ internal import Wire
 
 /// The connection state and request queues of one peer. A link persists across reconnects.
 ///
-///     idle ──open──► connecting ──connected──► negotiating ──versions──► (loggingIn) ──► ready
+///     idle ──open──► connecting ──connected──► negotiating ──► (authenticating) ───────► ready
 ///      ▲                 │                          │                        ▲│            ││
-///      │                 │                          │                        └┼──renewal───┘│
+///      │                 │                          │                        └┼──re-auth───┘│
 ///      └─────────────────┴────────── closed ────────┴─────────────────────────┴─────────────┘
 ///
 /// Requests stay in `waiting` until version negotiation and authentication have completed. They are then sent in order,

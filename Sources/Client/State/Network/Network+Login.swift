@@ -7,7 +7,7 @@ internal import Wire
 extension Network {
     mutating func logIn(_ index: Int, on id: ConnectionID, now: Instant) {
         guard let credentials = configuration.credentials else {
-            preconditionFailure("only who has credentials logs in")
+            preconditionFailure("SASL authentication requires credentials")
         }
         links[index].state = .loggingIn(id)
         links[index].slowAfter = now + configuration.patience
@@ -40,7 +40,7 @@ extension Network {
         _ index: Int, _ frame: SharedBytes, on id: ConnectionID, now: Instant
     ) {
         guard var login = links[index].login else {
-            preconditionFailure("a login is answered while it is under way")
+            preconditionFailure("a SASL response arrived without an authentication in progress")
         }
         do throws(LoginFailure) {
             let step = try login.received(frame, next: links[index].takeCorrelationID())

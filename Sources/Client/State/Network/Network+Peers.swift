@@ -44,7 +44,7 @@ extension Network {
             return add(Link(peer: .coordinator, address: address))
         }
         if isSame, links[index].address == address { return }
-        drop(index, because: "the coordinator is \(address)", now: now)
+        drop(index, because: "the coordinator is now at \(address)", now: now)
         links[index].address = address
         links[index].state = .idle(notBefore: now)
         links[index].failures = 0
@@ -86,7 +86,7 @@ extension Network {
     mutating func rebootstrap(now: Instant) {
         for index in links.indices {
             guard case .node = links[index].peer else { continue }
-            drop(index, because: "the server asked to bootstrap again", now: now)
+            drop(index, because: "the server returned REBOOTSTRAP_REQUIRED", now: now)
             links[index].isForgotten = true
         }
     }

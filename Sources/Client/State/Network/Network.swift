@@ -163,7 +163,7 @@ extension Network {
     mutating func received(_ frame: SharedBytes, on id: ConnectionID, now: Instant) {
         guard let index = indexByConnection[id] else { return }
         guard let request = links[index].inFlight.first else {
-            drop(index, because: "an answer nobody asked for", now: now)
+            drop(index, because: "received a response with no request in flight", now: now)
             return
         }
         var reader = ByteReader(frame)
@@ -171,11 +171,11 @@ extension Network {
             let correlation = try ResponsePrelude.read(
                 &reader, apiKey: request.apiKey, version: request.version)
             guard correlation == request.correlationID else {
-                drop(index, because: "answers out of order", now: now)
+                drop(index, because: "received a response with the wrong correlation ID", now: now)
                 return
             }
         } catch {
-            drop(index, because: "malformed answer: \(error)", now: now)
+            drop(index, because: "malformed response: \(error)", now: now)
             return
         }
         links[index].inFlight.removeFirst()
@@ -206,7 +206,7 @@ extension Network {
                 let address = links[index].address.description
                 let error = ClientError.refused(
                     .mismatchedEndpointType,
-                    message: "\(address) is a controller's listener: name a broker's instead")
+                    message: "\(address) is a controller listener. Use a broker's address instead.")
                 return giveUp(index, error, now: now)
             }
             guard configuration.credentials == nil else { return logIn(index, on: id, now: now) }
@@ -235,7 +235,8 @@ extension Network {
         if configuration.tls == nil, case .negotiating = links[index].state {
             // A TLS listener closes a plaintext connection at this point. So does a broker that is still starting.
             reason +=
-                " at the first word: if its listener is encrypted, security.protocol must say so"
+                " before the first response. If the listener uses TLS, set security.protocol to "
+                + "SSL or SASL_SSL"
         }
         fail(index, because: reason, now: now)
     }
@@ -293,7 +294,7 @@ extension Network {
                 serve(index, now: now)
             }
             if let oldest = links[index].inFlight.first, now >= oldest.deadline {
-                drop(index, because: "no answer to \(oldest.apiKey) in time", now: now)
+                drop(index, because: "the \(oldest.apiKey) request timed out", now: now)
                 links[index].isMute = true
                 continue
             }
@@ -303,7 +304,7 @@ extension Network {
             if isSlow { links[index].hasHandedBack = true }
             for request in overdue {
                 let address = links[index].address.description
-                let cause = links[index].lastFailure ?? "not connected in time"
+                let cause = links[index].lastFailure ?? "the connection attempt timed out"
                 events.append(
                     .failed(
                         request.purpose, .disconnected(peer: address, cause: cause),

@@ -30,7 +30,7 @@ enum Murmur2 {
 
     /// Returns the partition for `key` in a topic with `count` partitions.
     static func partition(of key: SharedBytes, among count: Int) -> Int32 {
-        precondition(count > 0, "a topic has partitions")
+        precondition(count > 0, "the partition count must be positive")
         return Int32(Int(hash(key) & 0x7fff_ffff) % count)
     }
 }

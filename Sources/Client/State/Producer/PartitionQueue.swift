@@ -102,7 +102,7 @@ final class PartitionQueue {
         do {
             bytes = try builder.finish()
         } catch {
-            preconditionFailure("packing what is in memory does not fail: \(error)")
+            preconditionFailure("the record batch cannot be encoded: \(error)")
         }
         closed.append(
             ProducerBatch(
@@ -139,7 +139,7 @@ final class PartitionQueue {
     func send(
         on connection: ConnectionID, leaderEpoch: LeaderEpoch, identity fresh: ProducerIdentity?
     ) -> ProducerBatch {
-        precondition(!closed.isEmpty, "a batch is there to be sent")
+        precondition(!closed.isEmpty, "send requires a closed batch")
         let batch = closed.removeFirst()
         if let fresh, batch.sequence == nil { number(batch, fresh) }
         batch.attempts += 1
@@ -217,7 +217,7 @@ final class PartitionQueue {
 
     /// Resets the sequence numbers for a transaction with a new producer epoch.
     func beginTransaction() {
-        precondition(isIdle, "a transaction ends when all its records are written")
+        precondition(isIdle, "all records must complete before a new transaction begins")
         identity = nil
         nextSequence = 0
     }
@@ -242,7 +242,7 @@ final class PartitionQueue {
         let unanswered = underWay.prefix { now >= $0.createdAt + limit }
         for batch in unanswered {
             batch.flight = nil
-            batch.lastFailure = "no answer came, so it may have been written"
+            batch.lastFailure = "no response arrived, so the batch may have been written"
         }
         underWay.removeFirst(unanswered.count)
         let expired = closed.prefix { now >= $0.createdAt + limit }

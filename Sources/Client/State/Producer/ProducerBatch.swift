@@ -55,7 +55,7 @@ final class ProducerBatch {
     /// Splits the batch in two after a broker rejected it as too large. The records keep their sequence numbers, so the
     /// broker sees no gap.
     func halved() -> [ProducerBatch] {
-        precondition(recordCount > 1, "a record is not divided")
+        precondition(recordCount > 1, "a batch with one record cannot be split")
         let middle = tokens.count / 2
         return [part(0..<middle), part(middle..<tokens.count)]
     }
@@ -98,7 +98,7 @@ final class ProducerBatch {
             }
             return try builder.finish()
         } catch {
-            preconditionFailure("what was packed here can be unpacked: \(error)")
+            preconditionFailure("the producer cannot re-encode its own batch: \(error)")
         }
     }
 

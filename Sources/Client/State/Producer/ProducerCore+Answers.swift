@@ -65,7 +65,7 @@ extension ProducerCore {
                     for: queue.partition, in: answer, version: version, metadata: metadata)
             else {
                 batch.mayBeWritten = true
-                retry(batch, of: queue, because: "the answer leaves it out", now: now)
+                retry(batch, of: queue, because: "the response omits the partition", now: now)
                 continue
             }
             judge(
@@ -155,7 +155,7 @@ extension ProducerCore {
         }
         // Only the transaction coordinator may bump the epoch of a transactional producer.
         guard configuration.transactionalID == nil, !batch.mayBeWritten else {
-            let message = batch.mayBeWritten ? "An earlier attempt may have written it." : nil
+            let message = batch.mayBeWritten ? "An earlier attempt may have written the batch." : nil
             settle(
                 batch, of: queue, .failed(.refused(code, message: message)), effects: &effects)
             return

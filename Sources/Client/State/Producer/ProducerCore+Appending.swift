@@ -187,7 +187,7 @@ extension ProducerCore {
                 topics[index].waiting.removeFirst()
                 let cause = metadata.topicErrors[topics[index].name]?.name
                 let error = ClientError.timedOut(
-                    operation: "finding topic \(topics[index].name)",
+                    operation: "fetching metadata for topic \(topics[index].name)",
                     limit: configuration.blockMax, cause: cause)
                 fail(first, with: error, effects: &effects)
             }

@@ -81,7 +81,7 @@ extension ProducerCore {
     ) {
         guard answer.errorCode == .none else {
             let code = answer.errorCode
-            let error = ClientError.refused(code, message: "no producer id is given: \(code.name)")
+            let error = ClientError.refused(code, message: "InitProducerId failed: \(code.name)")
             return identityFailed(error, now: now, effects: &effects)
         }
         identity = .known(

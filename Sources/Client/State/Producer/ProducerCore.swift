@@ -91,7 +91,7 @@ struct ProducerCore {
     /// Makes subsequent records part of a transaction with this producer ID and epoch. All earlier records must have
     /// completed.
     mutating func beginTransaction(as producer: ProducerIdentity) {
-        precondition(configuration.transactionalID != nil, "the producer has transactions")
+        precondition(configuration.transactionalID != nil, "transactions require a transactional ID")
         for topic in topics {
             for queue in topic.queues { queue.beginTransaction() }
         }
@@ -113,7 +113,7 @@ struct ProducerCore {
 
     mutating func release(_ size: Int, effects: inout [ClientEffect]) {
         bufferUsed -= size
-        precondition(bufferUsed >= 0, "what is given back was taken")
+        precondition(bufferUsed >= 0, "more buffer space was released than reserved")
         guard hasRefused else { return }
         hasRefused = false
         effects.append(.bufferHasRoom)

@@ -15,7 +15,7 @@ struct StickyPartitioner: Sendable {
     mutating func partition(
         forRecordOf size: Int, available: [Int32], count: Int, using random: inout PRNG
     ) -> Int32 {
-        precondition(count > 0, "a topic has partitions")
+        precondition(count > 0, "the partition count must be positive")
         if let current, bytesOnCurrent < stickyBytes {
             bytesOnCurrent += size
             return current

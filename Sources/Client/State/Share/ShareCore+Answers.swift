@@ -139,7 +139,7 @@ extension ShareCore {
             let key = TopicIDPartition(
                 topic: item.lender.topicID, partition: item.lender.partition.partition)
             let silence = ClientError.refused(
-                .unknownServerError, message: "the answer does not name \(item.lender.partition)")
+                .unknownServerError, message: "The response omits \(item.lender.partition).")
             let failure = results[key] ?? silence
             if case .refused(let code, _)? = failure {
                 if code.advice == .refreshAndRetry { metadata.requestUpdate() }

@@ -10,12 +10,12 @@ internal import WireMessages
 /// one in-flight request and one share session, which tracks the acquired records. Losing a session releases its locks:
 /// pending acknowledgements fail and the records are redelivered.
 ///
-/// `ShareCore+Membership` handles joining, heartbeats and leaving. `ShareCore+Asking` builds the requests to leaders,
-/// `ShareCore+Answers` handles their responses, and `ShareCore+Acknowledging` tracks acknowledgements.
+/// The extension in `+Membership` handles joining, heartbeats and leaving. `+Requests` builds the requests to leaders,
+/// `+Responses` handles their responses, and `+Acknowledging` tracks acknowledgements.
 struct ShareCore {
-    ///     out ──subscribe──► waiting ──► member ──close──► closing ──sessions are closed──► leaving ──► out
+    ///     unsubscribed ────► waiting ──► member ──close──► closing ──sessions closed──► leaving ──► unsubscribed
     ///                          ▲            │ not polled in time
-    ///                          └──poll── overdue            any ──► failed
+    ///                          └──poll── pollTimedOut       any ──► failed
     enum Phase: Hashable, Sendable {
         /// The consumer is not a member and is not trying to join.
         case out
