@@ -33,7 +33,7 @@ package final class Forwarder {
 
     package func forward(_ exchange: Exchange) {
         guard inFlight < Self.inFlightMax else {
-            node.log.write(.warn, "forwardRefused", peer: "clients", ["inFlight": inFlight])
+            node.log.write(.warn, "forwardRejected", peer: "clients", ["inFlight": inFlight])
             exchange.closeConnection()
             return
         }

@@ -99,7 +99,7 @@ extension GroupCoordinator {
     ) {
         for failure in failures {
             context.node.log.warn(
-                "patternNotMatched",
+                "patternMatchingFailed",
                 ["group": group, "pattern": failure.pattern, "cause": "\(failure.error)"])
         }
         handle { mind, now, time in

@@ -61,12 +61,12 @@ package final class ShardTransactions {
 
     // MARK: Routing to a coordinator
 
-    /// Asks the local or remote transaction coordinator to add one partition to a transaction. If `isQuestion` is true,
+    /// Adds one partition to a transaction on its local or remote coordinator. If `isQuestion` is true,
     /// the coordinator only verifies that the partition was added (KIP-890).
     func enlist(
         _ request: EnlistRequest, isQuestion: Bool, _ done: @escaping (ErrorCode) -> Void
     ) {
-        precondition(request.partitions.count == 1, "a leader asks for its own partition")
+        precondition(request.partitions.count == 1, "a leader verifies one partition at a time")
         guard let place = context.image.place(of: request.id, in: InternalTopics.transactions),
             let leader = context.image.partition(place)?.leader
         else {
@@ -110,7 +110,7 @@ extension CoordinatorManager {
                 case .partitions(let codes): done(codes)
                 case .error(let code): all(code)
                 case .producer, .needsProducerID:
-                    preconditionFailure("who enlists partitions is answered by codes")
+                    preconditionFailure("AddPartitionsToTxn must return error codes")
                 }
             } _: { mind, ticket, time in
                 isQuestion

@@ -46,7 +46,7 @@ final class ShareStateCoordinator: Coordinator {
             self?.mind.load(read, at: record.offset)
         } failed: { [coordinatorManager, key] error in
             coordinatorManager.context.node.log.error(
-                "shareStateNotLoaded", ["partition": key.partition, "cause": "\(error)"])
+                "shareStateLoadFailed", ["partition": key.partition, "cause": "\(error)"])
         } serve: { [weak self] bytes, took in
             self?.serve(bytes, took)
         }
@@ -136,7 +136,7 @@ final class ShareStateCoordinator: Coordinator {
             }
         case .failure(let error):
             context.node.log.write(
-                .warn, "shareStateNotWritten", peer: "\(key.partition)",
+                .warn, "shareStateWriteFailed", peer: "\(key.partition)",
                 ["key": changes[0].key, "cause": error.code.name])
             if let answer { desk.answer(answer.ticket, answer.reply, unless: error.code) }
         }

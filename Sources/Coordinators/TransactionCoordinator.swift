@@ -55,7 +55,7 @@ package final class TransactionCoordinator: Coordinator {
             self?.mind.load(read)
         } failed: { [coordinatorManager, key] error in
             coordinatorManager.context.node.log.error(
-                "transactionsNotLoaded", ["partition": key.partition, "cause": "\(error)"])
+                "transactionLoadFailed", ["partition": key.partition, "cause": "\(error)"])
         } serve: { [weak self] bytes, took in
             self?.serve(bytes, took)
         }
@@ -211,7 +211,7 @@ package final class TransactionCoordinator: Coordinator {
             }
         case .failure(let error):
             context.node.log.write(
-                .warn, "transactionNotWritten", peer: "\(key.partition)",
+                .warn, "transactionWriteFailed", peer: "\(key.partition)",
                 ["id": changes[0].id, "cause": error.code.name])
             mind.failed(changes, now: context.loop.now)
             if let answer { desk.answer(answer.ticket, answer.reply, unless: error.code) }

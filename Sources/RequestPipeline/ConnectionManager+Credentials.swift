@@ -37,7 +37,7 @@ extension ConnectionManager {
                         principal: $0.owner, expiry: $0.expiry, isByToken: true))
             }
         } catch {
-            context.node.log.write(.error, "tokenLoginFailed", peer: "tokens", ["cause": error])
+            context.node.log.write(.error, "tokenAuthenticationFailed", peer: "tokens", ["cause": error])
             return nil
         }
     }

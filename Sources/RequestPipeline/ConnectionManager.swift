@@ -73,7 +73,7 @@ package final class ConnectionManager {
     ) {
         context.metrics.network.listener(listener.name).connectionRefused(reason)
         context.node.log.write(
-            .warn, "connectionRefused", peer: PeerAddress.host(of: peer),
+            .warn, "connectionRejected", peer: PeerAddress.host(of: peer),
             ["peer": peer, "listener": listener.name, "cause": reason.cause])
     }
 }

@@ -37,7 +37,7 @@ package final class ShardShares {
 
     // MARK: Members
 
-    /// Acquires available records for a member from `parts`, in order, up to the limits in `ask`.
+    /// Acquires available records for a member from `parts`, in order, up to the limits in the request.
     func give(_ parts: [SharePart], _ ask: ShareAsk) -> [(Int, ShareAnswer)] {
         replicaManager.resetCopyAllowance()
         var ask = ask

@@ -153,7 +153,7 @@ final class SharedPartition {
         // not current.
         let isPassing = error == .invalidRequest || error == .offsetNotAvailable
         context.node.log.write(
-            isPassing ? .debug : .warn, "shareStateNotRead", peer: "groups",
+            isPassing ? .debug : .warn, "shareStateLoadFailed", peer: "groups",
             ["group": group, "partition": partition.name, "cause": error])
         guard !members.isEmpty else { return endIfUnused() }
         context.loop.arm(at: loadAt) { [weak self] in self?.load() }

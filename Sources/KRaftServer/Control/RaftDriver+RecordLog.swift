@@ -20,7 +20,7 @@ extension RaftDriver: RecordLog {
 
     package func raiseKRaftVersion(to level: Int16) -> Result<Offset, ControllerError> {
         guard !isSuspended, !isStopped else { return .failure(ControllerDriver.notController) }
-        precondition(!isRunning, "the application is called only when nothing is left to perform")
+        precondition(!isRunning, "the listener must not append while effects are running")
         if let refusal = raft.refusalOfUpgrade(to: level) {
             return .failure(ControllerError(refusal.error, refusal.message ?? refusal.error.name))
         }
@@ -28,7 +28,7 @@ extension RaftDriver: RecordLog {
             raft.raiseKRaftVersion(to: level, now: now, &effects)
         }
         guard raft.log.voters.kraftVersion == level else {
-            return .failure(ControllerError(.kafkaStorageError, "The metadata log takes nothing"))
+            return .failure(ControllerError(.kafkaStorageError, "The metadata log could not be written."))
         }
         return .success(store.log.logEndOffset - 1)
     }
@@ -39,7 +39,7 @@ extension RaftDriver: RecordLog {
         do throws(ProposeError) {
             return try propose(records, versions: versions, in: term)
         } catch {
-            node.log.info("recordsNotAppended", ["cause": "\(error)"])
+            node.log.info("metadataAppendFailed", ["cause": "\(error)"])
             return nil
         }
     }

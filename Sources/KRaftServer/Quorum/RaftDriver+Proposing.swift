@@ -26,8 +26,8 @@ extension RaftDriver {
         _ records: [MetadataRecord], versions: RecordVersions = .newest, in term: Term
     ) throws(ProposeError) -> Offset {
         guard !isSuspended, !isStopped, raft.isLeader, raft.term == term else { throw .notLeader }
-        precondition(!isRunning, "the application is called only when nothing is left to perform")
-        precondition(!records.isEmpty, "an append brings something")
+        precondition(!isRunning, "the listener must not append while effects are running")
+        precondition(!records.isEmpty, "an append must contain records")
         let batches: [SharedBytes]
         do throws(EncodeError) {
             batches = try MetadataBatches.encode(
@@ -68,11 +68,11 @@ extension RaftDriver {
         }
         do throws(MetadataBatchError) {
             guard let run = try MetadataBatches.run(of: views) else {
-                preconditionFailure("an append brings something")
+                preconditionFailure("an append must contain records")
             }
             return run
         } catch {
-            preconditionFailure("batches made here can be read: \(error)")
+            preconditionFailure("a locally encoded batch is invalid: \(error)")
         }
     }
 

@@ -204,7 +204,7 @@ package final class Upkeep {
 
     private func notWritten(_ open: OpenDirectory, _ error: FileError) {
         guard error.kind == .noSpace else {
-            failed(open, "checkpointNotWritten", "\(error)")
+            failed(open, "checkpointWriteFailed", "\(error)")
             return
         }
         guard open.handle.noteFull() else { return }
@@ -276,7 +276,7 @@ package final class Upkeep {
                     try open.directory.markCleanShutdown(brokerEpoch: epoch)
                 } catch {
                     node.log.error(
-                        "notClosedCleanly", ["directory": open.handle.path, "cause": error])
+                        "cleanShutdownFailed", ["directory": open.handle.path, "cause": error])
                 }
             }
         }

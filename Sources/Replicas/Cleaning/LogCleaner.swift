@@ -166,7 +166,7 @@ final class LogCleaner {
             guard adopt(group, run) else { return }
             goOn(run, after: bytes)
         case .success(.done(let outcome)): finish(run, outcome)
-        case .success(.wants): preconditionFailure("a compaction wants nothing of other replicas")
+        case .success(.wants): preconditionFailure("compaction never fetches from replicas")
         case .success(.closed): end(run)
         case .failure(let error):
             let isCurrent = run.isCurrent
@@ -250,7 +250,7 @@ final class LogCleaner {
                 try job.discard()
             } catch {
                 // The next startup deletes the leftover files.
-                log.warn("compactionNotRemoved", ["directory": path, "cause": error])
+                log.warn("compactionCleanupFailed", ["directory": path, "cause": error])
             }
         }
     }
@@ -262,12 +262,12 @@ final class LogCleaner {
         case .file where error.isNoSpace:
             // The partial output is deleted. The compaction is retried when there is free space.
             context.node.log.write(
-                .warn, "logNotCompacted", peer: partition.name.description, ["cause": error])
+                .warn, "logCompactionFailed", peer: partition.name.description, ["cause": error])
         case .file: partition.storageFailed(error)
         default:
             uncleanable[partition.key] = partition.directory.id
             context.node.log.error(
-                "logNotCompacted", ["partition": partition.name, "cause": error])
+                "logCompactionFailed", ["partition": partition.name, "cause": error])
             if let place, error.isDamage {
                 replicaManager.corruptionListener?.damageRead(in: partition.key, place..<place.next)
             }

@@ -157,7 +157,7 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
 
     private func gathered(_ results: [(Int, FetchAnswer)]) {
         guard case .reading(let missing) = phase else {
-            preconditionFailure("answers belong to a round of reading")
+            preconditionFailure("read results arrived outside the reading phase")
         }
         for (index, answer) in results { plan?.answers[index] = answer }
         phase = .reading(missing: missing - 1)
@@ -185,7 +185,7 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
 
     /// Reads again once the acknowledged records are visible.
     private func awaitAcknowledgedWrites() {
-        guard let plan else { preconditionFailure("a fetch reads before it waits") }
+        guard let plan else { preconditionFailure("a fetch must read before it waits") }
         let parts = plan.partsByShard.flatMap(\.parts).filter {
             plan.answers[$0.index].lacksAcknowledged
         }
@@ -211,7 +211,7 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
 
     /// True if the results read so far are enough to send the response.
     private var isEnough: Bool {
-        guard let plan else { preconditionFailure("a fetch reads before it decides") }
+        guard let plan else { preconditionFailure("a fetch must read before it completes") }
         // A fetch without partitions has nothing to wait for.
         return plan.answers.isEmpty && !plan.mayGrow
             || plan.answers.contains { $0.isUrgent || $0.isFull }
@@ -226,7 +226,7 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
         let me = LoopBound(self, on: home.context.loop)
         let round = self.round
         let reader = terms.reader
-        guard let plan else { preconditionFailure("a fetch reads before it waits") }
+        guard let plan else { preconditionFailure("a fetch must read before it waits") }
         let seen = plan.answers
         if terms.minBytes > 1 {
             let memory = seen.reduce(0) {

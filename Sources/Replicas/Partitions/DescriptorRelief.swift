@@ -39,8 +39,8 @@ package final class DescriptorRelief {
         guard isSpent else { return true }
         context.metrics.descriptorRefusals.add()
         context.node.log.write(
-            .warn, "descriptorsSpent", peer: "logs",
-            ["remedy": "clients ask again; raise the process's limit (ulimit -n)"])
+            .warn, "fileDescriptorsExhausted", peer: "logs",
+            ["remedy": "Raise the open file limit (ulimit -n). Clients retry in the meantime."])
         return false
     }
 

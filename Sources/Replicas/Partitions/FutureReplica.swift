@@ -201,7 +201,7 @@ package final class FutureReplica {
         again(after: size > 0 ? pause(for: size) : Self.retryPause)
     }
 
-    // MARK: Exchange
+    // MARK: Swapping the logs
 
     /// Syncs the copy once it has caught up. The first sync runs while the partition still accepts appends, which keeps
     /// the pause for the swap short.
@@ -249,7 +249,7 @@ package final class FutureReplica {
         partition.freeze()
         while next < source.logEndOffset {
             guard let slice = fromSource(piece) else { return }
-            precondition(!slice.isEmpty, "a log has bytes below its end")
+            precondition(!slice.isEmpty, "a read below the log end must return data")
             guard let bytes = fromSource({ () throws(LogError) in try slice.load() }) else {
                 return
             }
@@ -289,7 +289,7 @@ package final class FutureReplica {
     private func waitForRepair(_ error: LogError) {
         if !waitsForRepair {
             partition.context.node.log.warn(
-                "replicaMoveWaits",
+                "replicaMoveAwaitsRepair",
                 ["partition": partition.name, "to": directory.path, "cause": error])
         }
         waitsForRepair = true
@@ -299,7 +299,7 @@ package final class FutureReplica {
 
     private func foundNoRoom() {
         partition.context.node.log.error(
-            "replicaNotMoved",
+            "replicaMoveFailed",
             ["partition": partition.name, "to": directory.path, "cause": directory.noSpace])
         partition.endMove()
     }
@@ -317,7 +317,7 @@ package final class FutureReplica {
                 return foundNoRoom()
             }
             partition.context.node.log.error(
-                "replicaNotMoved",
+                "replicaMoveFailed",
                 ["partition": partition.name, "to": directory.path, "cause": error])
             stop()
             partition.replicaManager.failed(directory, error, partition.name)

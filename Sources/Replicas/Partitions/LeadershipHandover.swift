@@ -69,10 +69,10 @@ final class LeadershipHandover {
     private func propose(_ successor: BrokerID) {
         guard let change = partition.leader?.handOver(to: successor) else { return end() }
         context.node.log.info(
-            "leadershipOffered",
+            "leadershipTransferProposed",
             [
                 "partition": partition.name, "to": successor.rawValue,
-                "hole": offset.rawValue,
+                "corruptOffset": offset.rawValue,
             ])
         replicaManager.propose(change, for: partition)
         timer = context.loop.arm(at: context.loop.now + Self.patience) { [weak self] in

@@ -44,7 +44,7 @@ extension LogMaintenance {
                 guard let ticket = try partition.log.beginClosing() else { continue }
                 closed.append((partition, ticket))
             } catch {
-                context.node.log.error("logNotClosed", ["partition": partition.name, "cause": error])
+                context.node.log.error("logCloseFailed", ["partition": partition.name, "cause": error])
                 failed.insert(partition.directory.id)
             }
         }

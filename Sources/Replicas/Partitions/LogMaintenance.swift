@@ -183,7 +183,7 @@ package final class LogMaintenance: LogOwner {
                         let failure = LogError.file(error)
                         return me.post { $0.replicaManager.failed(directory, failure, name) }
                     }
-                    log.warn("segmentsNotRemoved", ["cause": error])
+                    log.warn("segmentDeleteFailed", ["cause": error])
                 }
             }
         }

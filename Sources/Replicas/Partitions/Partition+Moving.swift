@@ -69,7 +69,7 @@ extension Partition {
             let free = try context.node.world.fileSystem.freeBytes(at: target.path)
             return !target.isFull && log.size <= free / 2
         } catch {
-            context.node.log.warn("diskNotMeasured", ["directory": target.path, "cause": error])
+            context.node.log.warn("freeSpaceCheckFailed", ["directory": target.path, "cause": error])
             return false
         }
     }
@@ -85,11 +85,11 @@ extension Partition {
             let made = FutureReplica(copy, in: target, of: self, renewal)
             future = made
             replicaManager.storage.took(target)
-            context.node.log.info("replicaMoves", ["partition": name, "to": target.path])
+            context.node.log.info("replicaMoveStarted", ["partition": name, "to": target.path])
             made.start()
         } catch {
             context.node.log.error(
-                "replicaNotMoved", ["partition": name, "to": target.path, "cause": error])
+                "replicaMoveFailed", ["partition": name, "to": target.path, "cause": error])
             if error.isNoSpace { target.noteFull() } else { replicaManager.failed(target, error, name) }
         }
     }
@@ -155,7 +155,7 @@ extension Partition {
         } catch {
             guard error.kind == .noSpace else { throw .file(error) }
             // A full disk must not prevent a replica from moving off it.
-            context.node.log.warn("moveNotNoted", ["partition": name, "cause": error])
+            context.node.log.warn("moveMarkerWriteFailed", ["partition": name, "cause": error])
         }
     }
 
@@ -169,7 +169,7 @@ extension Partition {
     func exchange(for moved: FutureReplica, leaving path: String?) throws(LogError) {
         let (old, oldDirectory, new) = (log, directory, moved.directory)
         precondition(
-            moved.log.logEndOffset == old.logEndOffset, "nothing was appended since the last piece")
+            moved.log.logEndOffset == old.logEndOffset, "the future log must have caught up")
         let opened: PartitionLog
         do throws(LogError) {
             opened = try openInPlace(moved)
@@ -216,7 +216,7 @@ extension Partition {
                 recoveryPoint: end, logStartOffset: log.logStartOffset,
                 cleanedUpTo: log.cleanedUpTo),
             on: fileSystem, now: context.loop.wallTime)
-        precondition(opened.logEndOffset == end, "a durable log is found again as it was")
+        precondition(opened.logEndOffset == end, "a synced log must reopen with the same end offset")
         return opened
     }
 
@@ -228,7 +228,7 @@ extension Partition {
                 try fileSystem.rename(target, to: moved.log.directory)
             }
         } catch {
-            context.node.log.error("copyNotRenamed", ["path": target, "cause": error])
+            context.node.log.error("futureLogRenameFailed", ["path": target, "cause": error])
         }
         guard let path else { return }
         do throws(LogError) {

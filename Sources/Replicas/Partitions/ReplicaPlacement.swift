@@ -90,7 +90,7 @@ package final class ReplicaPlacement: LogReceiver {
                 do throws(FileError) {
                     try mark.remove(on: node.world.fileSystem)
                 } catch {
-                    node.log.warn("moveMarkNotRemoved", ["cause": error])
+                    node.log.warn("moveMarkerDeleteFailed", ["cause": error])
                 }
             }
         }
@@ -169,7 +169,7 @@ package final class ReplicaPlacement: LogReceiver {
             directory.noteFull()
             openLater(key)
         } catch {
-            context.node.log.error("replicaNotOpened", ["partition": name, "cause": error])
+            context.node.log.error("replicaOpenFailed", ["partition": name, "cause": error])
             replicaManager.failed(directory, error, name)
         }
         return nil
@@ -259,7 +259,7 @@ package final class ReplicaPlacement: LogReceiver {
             [
                 "partition": name, "path": path,
                 "cause":
-                    "the cluster's metadata does not name it here: remove it if that is as it should be",
+                    "The metadata does not assign this log to this broker. Delete it if that is expected.",
             ])
     }
 
@@ -319,11 +319,11 @@ package final class ReplicaPlacement: LogReceiver {
             let path = try renaming(UUID.random { context.node.world.entropy.next() })
             guard path != nil else { return nil }
             directory.syncNamesSoon(on: context.node.world.fileSystem) { [log = context.node.log] error in
-                log.error("directoryNotSynced", ["path": directory.path, "cause": error])
+                log.error("directorySyncFailed", ["path": directory.path, "cause": error])
             }
             return path
         } catch {
-            context.node.log.error("replicaNotRemoved", ["partition": name, "cause": error])
+            context.node.log.error("replicaRenameFailed", ["partition": name, "cause": error])
             return nil
         }
     }
@@ -351,7 +351,7 @@ package final class ReplicaPlacement: LogReceiver {
                 do throws(FileError) {
                     try fileSystem.removeTree(path)
                 } catch {
-                    log.warn("replicaNotDeleted", ["path": path, "cause": error])
+                    log.warn("replicaDeleteFailed", ["path": path, "cause": error])
                 }
             }
         }

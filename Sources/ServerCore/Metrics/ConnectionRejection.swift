@@ -1,4 +1,4 @@
-/// Why a broker rejected a connection: the `reason` label of `martlet_connections_refused_total`.
+/// The reason for rejecting a connection, and the `reason` label of `martlet_connections_refused_total`.
 package enum ConnectionRejection: String, CaseIterable, Sendable {
     case connectionLimit = "connection_limit"
     case creationRate = "connection_creation_rate"
@@ -8,7 +8,7 @@ package enum ConnectionRejection: String, CaseIterable, Sendable {
     /// The cause for the log.
     package var cause: String {
         switch self {
-        case .connectionLimit: "max.connections or max.connections.per.ip"
+        case .connectionLimit: "The connection exceeds max.connections or max.connections.per.ip."
         case .creationRate: "connection_creation_rate"
         case .descriptors:
             "Most file descriptors are in use. Raise the limit (ulimit -n) or set max.connections.per.ip."

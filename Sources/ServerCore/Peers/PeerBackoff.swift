@@ -14,7 +14,7 @@ package struct PeerBackoff: Equatable {
 
     package init() {}
 
-    /// The timeout for a request whose caller asked for `requested`.
+    /// The timeout for a request whose caller specified `requested`.
     func timeout(_ requested: Duration) -> Duration {
         requested.doubled(requestTimeouts, upTo: max(requested, Self.timeoutMax))
     }
