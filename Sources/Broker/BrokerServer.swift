@@ -96,7 +96,7 @@ public final class BrokerServer: Sendable {
     }
 
     private func wire(
-        _ group: ShardGroup, _ controlPlane: LoopBound<any ControlPlane>,
+        _ group: ShardGroup, _ controlPlane: LoopBound<any ControlPlaneClient>,
         _ directories: [OpenDirectory], serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
     ) {

@@ -3,7 +3,7 @@ package import Model
 package import ServerCore
 package import WireMessages
 
-extension ClusterLink: ControlPlane {
+extension ClusterLink: ControlPlaneClient {
     package func propose(_ proposal: ISRProposal) { isrChanges.propose(proposal) }
 
     package func assign(_ key: PartitionKey, to directory: DirectoryID) {

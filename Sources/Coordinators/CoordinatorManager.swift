@@ -19,7 +19,7 @@ extension MetadataImage {
 
 /// The group, transaction and share coordinators of one shard, and the routing of requests to the shard that hosts a
 /// coordinator.
-package final class CoordinatorManager: TransactionVerifier {
+package final class CoordinatorManager: TransactionCoordinatorClient {
     let context: ShardContext
     let replicaManager: ReplicaManager
     let appender: RecordAppender

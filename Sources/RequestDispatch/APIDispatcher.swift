@@ -5,7 +5,7 @@ internal import ShareDelivery
 internal import Wire
 
 /// Validates and authorizes the requests of one connection, and passes each to its handler in an `APITable`.
-package final class APIDispatcher: RequestDispatcher {
+package final class APIDispatcher: RequestHandler {
     private let listener: ListenerContext
     private let shard: Shard
     private let table: APITable

@@ -67,7 +67,7 @@ package final class Shard {
     }
 
     /// Connects the shard to the control plane. Both arguments must refer to the same object.
-    package func connect(to cluster: LoopBound<ClusterLink>, as controlPlane: LoopBound<any ControlPlane>) {
+    package func connect(to cluster: LoopBound<ClusterLink>, as controlPlane: LoopBound<any ControlPlaneClient>) {
         self.cluster = cluster
         context.controlPlane = controlPlane
     }

@@ -23,7 +23,7 @@ package final class RequestServer {
     let context: ShardContext
     let metrics: NetworkMetrics
     let connections: ListenerMetrics
-    let dispatcher: any RequestDispatcher
+    let dispatcher: any RequestHandler
     /// The budget for requests in flight. Nil on controller listeners, because other requests wait for the controller.
     let budget: RequestBudget?
     /// The budget for partially received requests. Nil on controller listeners.
@@ -33,7 +33,7 @@ package final class RequestServer {
 
     package init(
         listener: ListenerContext, connectionManager: ConnectionManager,
-        dispatcher: any RequestDispatcher
+        dispatcher: any RequestHandler
     ) {
         self.listener = listener
         self.connectionManager = connectionManager

@@ -38,7 +38,7 @@ package final class ReplicaManager {
     package unowned var partitionListener: (any PartitionListener)?
     package unowned var followerListener: (any FollowerListener)?
     package unowned var corruptionListener: (any CorruptionListener)?
-    package unowned var transactionVerifier: (any TransactionVerifier)?
+    package unowned var transactionVerifier: (any TransactionCoordinatorClient)?
 
     package init(context: ShardContext, storage: BrokerStorage) {
         self.context = context

@@ -33,7 +33,7 @@ package final class ShardContext {
     /// The epoch of this broker's registration, or `.none` until it has registered.
     package var brokerEpoch = BrokerEpoch.none
     /// The node's control plane, which runs on the metadata loop. Set before the loops serve requests.
-    package var controlPlane: LoopBound<any ControlPlane>?
+    package var controlPlane: LoopBound<any ControlPlaneClient>?
 
     package init(index: Int, loop: any Loop, node: Node) {
         self.index = index

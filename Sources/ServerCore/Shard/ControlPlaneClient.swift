@@ -5,7 +5,7 @@ package import WireMessages
 /// The operations that the components of a shard request from the node's control plane.
 ///
 /// All methods are called on the metadata loop, and completion handlers run there.
-package protocol ControlPlane: AnyObject, SendableMetatype {
+package protocol ControlPlaneClient: AnyObject, SendableMetatype {
     /// Sends an ISR change to the active controller.
     func propose(_ proposal: ISRProposal)
     /// Reports a replica's log directory to the active controller (KIP-858).

@@ -1,5 +1,5 @@
 /// Handles the requests that a `RequestServer` has received. All methods are called on the connection's loop.
-package protocol RequestDispatcher: AnyObject {
+package protocol RequestHandler: AnyObject {
     /// Starts to handle a request. The dispatcher must either throw or have the exchange completed exactly once.
     ///
     /// - Parameter connection: The connection that received the request, or nil if the request was forwarded.
