@@ -13,22 +13,22 @@ package protocol MetadataListener: AnyObject, SendableMetatype {
     /// Reports that the next image is a full reload from a snapshot.
     func snapshotLoaded()
     /// Installs a new authorizer.
-    func accessChanged(_ authorizer: Authorizer)
+    func updateAuthorizer(_ authorizer: Authorizer)
     /// Installs new SCRAM credentials.
     func credentialsChanged(_ credentials: ScramCredentials)
     /// Reports the epoch of this broker's new registration.
     func brokerRegistered(at epoch: BrokerEpoch)
     /// Delivers the controller's response to an ISR change.
-    func proposalAnswered(_ proposal: ISRProposal, _ verdict: ISRVerdict)
+    func handleAlterPartitionOutcome(_ proposal: ISRProposal, _ verdict: AlterPartitionOutcome)
     /// Reports the followers that have stopped fetching while this broker has no lease.
-    func isolationChanged(to status: LeaderIsolation.Status)
+    func isolationChanged(to status: LeaderIsolationDetector.Status)
     /// Reports that the leadership of `topics` has moved away from an unresponsive broker.
     func refreshClients(of topics: Set<TopicID>, movedFrom leader: BrokerID, at time: Instant)
 
     /// The last known active controller.
     var controllerID: BrokerID? { get set }
     /// The API versions of the active controller.
-    var controllerVersions: PeerVersions? { get set }
+    var controllerVersions: PeerAPIVersions? { get set }
     /// The last known `kraft.version`.
     var kraftVersion: Int16 { get set }
 }

@@ -10,10 +10,10 @@ package import Transactions
 
 extension MetadataImage {
     /// Returns the partition of an internal topic that `key` maps to, or nil if the topic does not exist yet.
-    package func place(of key: Identifier, in topic: Identifier) -> PartitionKey? {
+    package func coordinatorPartition(of key: Identifier, in topic: Identifier) -> PartitionKey? {
         guard let topic = self.topic(named: topic), topic.partitionCount > 0 else { return nil }
         return PartitionKey(
-            topic.id, CoordinatedKey.partition(of: key, among: topic.partitionCount))
+            topic.id, CoordinatorPartitioner.partition(of: key, among: topic.partitionCount))
     }
 }
 
@@ -30,9 +30,9 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
     /// The transaction state of this shard.
     package private(set) lazy var transactions = ShardTransactions(self)
     /// Looks up the end offset of any partition in the cluster.
-    private(set) lazy var endOffsets = EndOffsets(self)
+    private(set) lazy var endOffsets = EndOffsetClient(self)
     /// The share coordinators of the `__share_group_state` partitions that this shard leads.
-    private(set) lazy var shareState = ShardShareState(self)
+    private(set) lazy var shareState = ShardShareCoordinators(self)
     /// Sends requests to the share coordinator of any share partition.
     package private(set) lazy var sharePersister = SharePersister(self)
     /// The coordinator managers of all shards by index, this one included. Set before the loops serve.
@@ -73,18 +73,18 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
 
     /// Updates the gauges of all coordinators.
     package func updateGauges() {
-        groupMetrics.count(coordinatorsInOrder, work: context.node.coordinatorWork.count)
-        transactions.count()
-        shareState.count()
+        groupMetrics.updateGauges(coordinatorsInOrder, work: context.node.coordinatorWork.count)
+        transactions.updateGauges()
+        shareState.updateGauges()
     }
 
     // MARK: Transaction verification
 
-    package func enlist(_ request: EnlistRequest, isQuestion: Bool, _ done: @escaping (ErrorCode) -> Void) {
-        transactions.enlist(request, isQuestion: isQuestion, done)
+    package func enlist(_ request: AddPartitionsParams, verifyOnly: Bool, _ done: @escaping (ErrorCode) -> Void) {
+        transactions.addPartitionsToTransaction(request, verifyOnly: verifyOnly, done)
     }
 
-    package func verificationFailed() { transactions.metrics.notVerified() }
+    package func verificationFailed() { transactions.metrics.recordVerificationFailure() }
 
     // MARK: Metadata changes
 
@@ -92,12 +92,12 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
     package func metadataChanged(_ image: MetadataImage, _ delta: MetadataDelta) {
         var deleted: [TopicID: Identifier] = [:]
         delta.deletedTopics.forEach { id, topic in deleted[id] = topic.name }
-        forgetOffsets(inTopics: deleted)
+        removeOffsets(inTopics: deleted)
         if !deleted.isEmpty { shareState.partitionsDeleted() }
         if delta.features.contains(FeatureName.transactionVersion) {
             transactions.settingsChanged()
         }
-        tellGroups(image, delta)
+        notifyGroupCoordinators(image, delta)
     }
 
     /// Has the clients of a broker reconnect after its registration has changed.
@@ -108,25 +108,25 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
     }
 
     /// Notifies the group coordinators of new ACLs, which can change the topics that pattern subscriptions match.
-    package func accessChanged() {
+    package func updateAuthorizer() {
         for coordinator in coordinatorsInOrder {
-            coordinator.handle { mind, now, time in mind.accessChanged(now: now, time: time) }
+            coordinator.handle { stateMachine, now, time in stateMachine.aclsChanged(now: now, time: time) }
         }
     }
 
     /// Removes the groups' offsets for deleted topics.
-    func forgetOffsets(inTopics topics: [TopicID: Identifier]) {
+    func removeOffsets(inTopics topics: [TopicID: Identifier]) {
         guard !topics.isEmpty else { return }
         for coordinator in coordinatorsInOrder {
-            coordinator.handle { mind, now, time in
-                mind.topicsDeleted(topics, now: now, time: time)
+            coordinator.handle { stateMachine, now, time in
+                stateMachine.topicsDeleted(topics, now: now, time: time)
             }
         }
     }
 
     /// Notifies group coordinators of changes to topics, replicas and broker racks, which can trigger a new assignment.
     /// Leader and ISR changes do not affect assignments and are ignored.
-    func tellGroups(_ image: MetadataImage, _ delta: MetadataDelta) {
+    func notifyGroupCoordinators(_ image: MetadataImage, _ delta: MetadataDelta) {
         guard !groupCoordinators.isEmpty else { return }
         var names: Set<Identifier> = []
         delta.deletedTopics.forEach { _, topic in names.insert(topic.name) }
@@ -153,56 +153,56 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
 
     // MARK: Routing
 
-    /// Runs `body` with the coordinator of `group`, on the coordinator's loop. Calls `refused` instead, on any loop, if
+    /// Runs `body` with the coordinator of `group`, on the coordinator's loop. Calls `onRejection` instead, on any loop, if
     /// this broker is not the coordinator or has not finished loading.
-    package func coordinate(
-        _ group: Identifier, refused: @escaping @Sendable (ErrorCode) -> Void,
+    package func withGroupCoordinator(
+        _ group: Identifier, onRejection: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (GroupCoordinator) -> Void
     ) {
-        reach(group, in: InternalTopics.offsets, refused, body) { $0.groupCoordinators[$1] }
+        withCoordinator(group, in: InternalTopics.offsets, onRejection, body) { $0.groupCoordinators[$1] }
     }
 
-    /// Like `coordinate(_:refused:_:)`, for the coordinator of a transactional ID.
+    /// Like `withGroupCoordinator(_:onRejection:_:)`, for the coordinator of a transactional ID.
     ///
-    /// - Parameter isPatient: Whether the request waits while the coordinator loads its log.
-    package func coordinateTransaction(
-        _ id: Identifier, isPatient: Bool = true, refused: @escaping @Sendable (ErrorCode) -> Void,
+    /// - Parameter waitsForLoad: Whether the request waits while the coordinator loads its log.
+    package func withTransactionCoordinator(
+        _ id: Identifier, waitsForLoad: Bool = true, onRejection: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (TransactionCoordinator) -> Void
     ) {
-        reach(id, in: InternalTopics.transactions, isPatient: isPatient, refused, body) {
+        withCoordinator(id, in: InternalTopics.transactions, waitsForLoad: waitsForLoad, onRejection, body) {
             $0.transactions.coordinators[$1]
         }
     }
 
-    /// Like `coordinate(_:refused:_:)`, for the coordinator of a share partition.
-    func coordinateShareState(
-        _ key: ShareStateKey, refused: @escaping @Sendable (ErrorCode) -> Void,
+    /// Like `withGroupCoordinator(_:onRejection:_:)`, for the coordinator of a share partition.
+    func withShareCoordinator(
+        _ key: ShareStateKey, onRejection: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (ShareStateCoordinator) -> Void
     ) {
-        reach(key.coordinatorKey, in: InternalTopics.shareState, refused, body) {
+        withCoordinator(key.coordinatorKey, in: InternalTopics.shareState, onRejection, body) {
             $0.shareState.coordinators[$1]
         }
     }
 
-    private func reach<One: Coordinator>(
-        _ key: Identifier, in topic: Identifier, isPatient: Bool = true,
-        _ refused: @escaping @Sendable (ErrorCode) -> Void,
-        _ body: @escaping @Sendable (One) -> Void,
-        _ find: @escaping @Sendable (CoordinatorManager, PartitionKey) -> One?
+    private func withCoordinator<Target: Coordinator>(
+        _ key: Identifier, in topic: Identifier, waitsForLoad: Bool = true,
+        _ onRejection: @escaping @Sendable (ErrorCode) -> Void,
+        _ body: @escaping @Sendable (Target) -> Void,
+        _ find: @escaping @Sendable (CoordinatorManager, PartitionKey) -> Target?
     ) {
-        guard let place = context.image.place(of: key, in: topic) else {
-            refused(.notCoordinator)
+        guard let partitionKey = context.image.coordinatorPartition(of: key, in: topic) else {
+            onRejection(.notCoordinator)
             return
         }
-        peers[context.node.shardIndex(of: place)].runGathered { owner in
-            guard let coordinator = find(owner, place) else {
-                refused(.notCoordinator)
+        peers[context.node.shardIndex(of: partitionKey)].runCoalesced { owner in
+            guard let coordinator = find(owner, partitionKey) else {
+                onRejection(.notCoordinator)
                 return
             }
-            let begin = { (refusal: ErrorCode?) in
-                if let refusal { refused(refusal) } else { body(coordinator) }
+            let begin = { (rejection: ErrorCode?) in
+                if let rejection { onRejection(rejection) } else { body(coordinator) }
             }
-            if isPatient { coordinator.whenLoaded(begin) } else { begin(coordinator.refusal) }
+            if waitsForLoad { coordinator.whenLoaded(begin) } else { begin(coordinator.rejection) }
         }
     }
 }

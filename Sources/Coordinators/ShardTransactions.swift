@@ -14,13 +14,13 @@ package final class ShardTransactions {
     private var context: ShardContext { coordinatorManager.context }
     private(set) var coordinators: [PartitionKey: TransactionCoordinator] = [:]
     let metrics: TransactionMetrics
-    let markers: MarkerSender
+    let markers: TransactionMarkerSender
     private let channels: BrokerChannels
 
     init(_ coordinatorManager: CoordinatorManager) {
         self.coordinatorManager = coordinatorManager
         metrics = TransactionMetrics(registry: coordinatorManager.context.node.metrics)
-        markers = MarkerSender(coordinatorManager)
+        markers = TransactionMarkerSender(coordinatorManager)
         channels = BrokerChannels(coordinatorManager.context, for: "transactions")
     }
 
@@ -30,7 +30,7 @@ package final class ShardTransactions {
     }
 
     /// Called once a second.
-    func count() { metrics.count(inOrder, lostMarkers: markers.waitingCount) }
+    func updateGauges() { metrics.updateGauges(inOrder, markersAwaitingRetry: markers.waitingCount) }
 
     package func settingsChanged() {
         guard !coordinators.isEmpty else { return }
@@ -61,26 +61,26 @@ package final class ShardTransactions {
 
     // MARK: Routing to a coordinator
 
-    /// Adds one partition to a transaction on its local or remote coordinator. If `isQuestion` is true,
+    /// Adds one partition to a transaction on its local or remote coordinator. If `verifyOnly` is true,
     /// the coordinator only verifies that the partition was added (KIP-890).
-    func enlist(
-        _ request: EnlistRequest, isQuestion: Bool, _ done: @escaping (ErrorCode) -> Void
+    func addPartitionsToTransaction(
+        _ request: AddPartitionsParams, verifyOnly: Bool, _ done: @escaping (ErrorCode) -> Void
     ) {
         precondition(request.partitions.count == 1, "a leader verifies one partition at a time")
-        guard let place = context.image.place(of: request.id, in: InternalTopics.transactions),
-            let leader = context.image.partition(place)?.leader
+        guard let partitionKey = context.image.coordinatorPartition(of: request.id, in: InternalTopics.transactions),
+            let leader = context.image.partition(partitionKey)?.leader
         else {
             done(.coordinatorNotAvailable)
             return
         }
         if leader == context.nodeID {
             let home = LoopBound(done, on: context.loop)
-            coordinatorManager.enlist(request, isQuestion: isQuestion, isByLeader: true) { codes in
+            coordinatorManager.addPartitionsToTransaction(request, verifyOnly: verifyOnly, isByLeader: true) { codes in
                 home.run { done in done(codes[0]) }
             }
         } else if let channel = channels.channel(to: leader) {
             channel.send(
-                AddPartitionsToTxnRequest(request, isQuestion: isQuestion), versions: 4...5,
+                AddPartitionsToTxnRequest(request, verifyOnly: verifyOnly), versions: 4...5,
                 timeout: context.brokerSettings.duration("request.timeout.ms")
             ) { result in
                 done(result.code)
@@ -92,29 +92,29 @@ package final class ShardTransactions {
 }
 
 extension CoordinatorManager {
-    /// Adds partitions to a transaction on this broker's coordinator, or only verifies them if `isQuestion` is true.
+    /// Adds partitions to a transaction on this broker's coordinator, or only verifies them if `verifyOnly` is true.
     /// `done` receives one error code per partition, on any loop.
     ///
     /// - Parameter isByLeader: True if the partition leader sent the request. Such a request never waits here, because
     ///   it would block other producers' requests on the same connection, and the leader retries soon.
-    package func enlist(
-        _ request: EnlistRequest, isQuestion: Bool, isByLeader: Bool,
+    package func addPartitionsToTransaction(
+        _ request: AddPartitionsParams, verifyOnly: Bool, isByLeader: Bool,
         _ done: @escaping @Sendable ([ErrorCode]) -> Void
     ) {
         let all: @Sendable (ErrorCode) -> Void = { code in
             done(request.partitions.map { _ in code })
         }
-        coordinateTransaction(request.id, isPatient: !isByLeader, refused: all) { coordinator in
-            coordinator.handle(request.id, isPatient: !isByLeader) { reply in
+        withTransactionCoordinator(request.id, waitsForLoad: !isByLeader, onRejection: all) { coordinator in
+            coordinator.handle(request.id, waitsForCompletion: !isByLeader) { reply in
                 switch reply {
                 case .partitions(let codes): done(codes)
                 case .error(let code): all(code)
                 case .producer, .needsProducerID:
                     preconditionFailure("AddPartitionsToTxn must return error codes")
                 }
-            } _: { mind, ticket, time in
-                isQuestion
-                    ? mind.verify(request, ticket) : mind.enlist(request, ticket, time: time)
+            } _: { stateMachine, ticket, time in
+                verifyOnly
+                    ? stateMachine.verify(request, ticket) : stateMachine.addPartitions(request, ticket, time: time)
             }
         }
     }
@@ -122,13 +122,13 @@ extension CoordinatorManager {
 
 extension AddPartitionsToTxnRequest {
     /// Creates the request that a partition leader sends to the transaction coordinator.
-    fileprivate init(_ request: EnlistRequest, isQuestion: Bool) {
+    fileprivate init(_ request: AddPartitionsParams, verifyOnly: Bool) {
         self.init()
         var transaction = AddPartitionsToTxnTransaction()
         transaction.transactionalID = request.id
         transaction.producerID = request.producer.id.rawValue
         transaction.producerEpoch = request.producer.epoch
-        transaction.verifyOnly = isQuestion
+        transaction.verifyOnly = verifyOnly
         transaction.topics = request.partitions.byTopic.map { name, partitions in
             var topic = AddPartitionsToTxnTopic()
             topic.name = name
@@ -144,7 +144,7 @@ extension Result<AddPartitionsToTxnResponse, PeerError> {
     fileprivate var code: ErrorCode {
         guard case .success(let response) = self else { return .networkException }
         guard response.errorCode == .none else { return response.errorCode }
-        let told = response.resultsByTransaction.first?.topicResults.first?.resultsByPartition.first
-        return told.map { ErrorCode(rawValue: $0.partitionErrorCode) } ?? .unknownServerError
+        let partitionResult = response.resultsByTransaction.first?.topicResults.first?.resultsByPartition.first
+        return partitionResult.map { ErrorCode(rawValue: $0.partitionErrorCode) } ?? .unknownServerError
     }
 }

@@ -17,11 +17,11 @@ package enum TransactionMarkerWriter {
         _ request: WriteTxnMarkersRequest, by appender: RecordAppender,
         _ finish: @escaping (WriteTxnMarkersResponse) -> Void
     ) {
-        var parts: [ProducePart] = []
-        var refused: [(Int, ProduceOutcome)] = []
+        var parts: [PartitionProduceRequest] = []
+        var rejected: [(Int, ProducePartitionResult)] = []
         var count = 0
         for marker in request.markers {
-            let end = TransactionEnd(marker)
+            let end = TransactionMarkerWrite(marker)
             for topic in marker.topics {
                 let id = appender.context.image.topicID(named: topic.name)
                 for partition in topic.partitionIndexes {
@@ -29,11 +29,11 @@ package enum TransactionMarkerWriter {
                     guard let id, marker.producerID >= 0, marker.producerEpoch >= 0 else {
                         let error: ErrorCode =
                             id == nil ? .unknownTopicOrPartition : .invalidProducerIdMapping
-                        refused.append((count, .failure(error)))
+                        rejected.append((count, .failure(error)))
                         continue
                     }
                     parts.append(
-                        ProducePart(
+                        PartitionProduceRequest(
                             index: count, key: PartitionKey(id, partition), records: .empty,
                             end: end))
                 }
@@ -42,7 +42,7 @@ package enum TransactionMarkerWriter {
         let operation = ProduceOperation(partCount: count) { outcomes in
             finish(response(request, outcomes))
         }
-        operation.finished(refused)
+        operation.finished(rejected)
         appender.produce(
             parts, .all, version: versions.upperBound,
             deadline: appender.context.loop.now + appender.context.brokerSettings.duration("request.timeout.ms"),
@@ -50,7 +50,7 @@ package enum TransactionMarkerWriter {
     }
 
     private static func response(
-        _ request: WriteTxnMarkersRequest, _ outcomes: [ProduceOutcome]
+        _ request: WriteTxnMarkersRequest, _ outcomes: [ProducePartitionResult]
     ) -> WriteTxnMarkersResponse {
         var next = outcomes.makeIterator()
         var response = WriteTxnMarkersResponse()
@@ -58,15 +58,15 @@ package enum TransactionMarkerWriter {
             var result = WriteTxnMarkersResponse.WritableTxnMarkerResult()
             result.producerID = marker.producerID
             result.topics = marker.topics.map { topic in
-                var answered = WriteTxnMarkersResponse.WritableTxnMarkerTopicResult()
-                answered.name = topic.name
-                answered.partitions = topic.partitionIndexes.map { partition in
-                    var told = WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult()
-                    told.partitionIndex = partition
-                    told.errorCode = next.next()?.error ?? .unknownServerError
-                    return told
+                var entry = WriteTxnMarkersResponse.WritableTxnMarkerTopicResult()
+                entry.name = topic.name
+                entry.partitions = topic.partitionIndexes.map { partition in
+                    var partitionEntry = WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult()
+                    partitionEntry.partitionIndex = partition
+                    partitionEntry.errorCode = next.next()?.error ?? .unknownServerError
+                    return partitionEntry
                 }
-                return answered
+                return entry
             }
             return result
         }
@@ -74,11 +74,11 @@ package enum TransactionMarkerWriter {
     }
 }
 
-extension TransactionEnd {
+extension TransactionMarkerWrite {
     fileprivate init(_ wire: WriteTxnMarkersRequest.WritableTxnMarker) {
         self.init(
             producerID: ProducerID(wire.producerID), producerEpoch: wire.producerEpoch,
-            hasOwnEpoch: wire.transactionVersion >= 2,
+            isEpochBumped: wire.transactionVersion >= 2,
             marker: EndTransactionMarker(
                 isCommit: wire.transactionResult, coordinatorEpoch: wire.coordinatorEpoch))
     }

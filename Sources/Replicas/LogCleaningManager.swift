@@ -19,16 +19,16 @@ package final class LogCleaningManager: CorruptionListener {
     }
 
     /// Notifies the log cleaner that a log's corrupt segments have been repaired or replaced.
-    package func damageEnded(in key: PartitionKey) { cleaner?.repaired(key) }
+    package func corruptionRepaired(in key: PartitionKey) { cleaner?.markRepaired(key) }
 
     /// Discards the corruption state of a partition whose log was replaced.
     package func logReplaced(_ key: PartitionKey) {
-        damageEnded(in: key)
-        scrubber?.forget(key)
+        corruptionRepaired(in: key)
+        scrubber?.clearCorruption(key)
     }
 
     /// Has the scrubber check a range in which a read found corrupt data.
-    package func damageRead(in key: PartitionKey, _ range: Range<Offset>) {
-        scrubber?.look(at: key, range)
+    package func reportCorruption(in key: PartitionKey, _ range: Range<Offset>) {
+        scrubber?.scheduleUrgentCheck(at: key, range)
     }
 }

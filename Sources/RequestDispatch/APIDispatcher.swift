@@ -19,28 +19,28 @@ package final class APIDispatcher: RequestHandler {
     }
 
     /// Runs the handler of an exchange's API.
-    package func dispatch(_ exchange: Exchange, connection: ClientConnection?) throws(RequestError) {
-        let header = exchange.header
+    package func dispatch(_ context: RequestContext, connection: ClientConnection?) throws(RequestError) {
+        let header = context.header
         guard let entry = table.entry(header.apiKey, on: listener.kind) else {
             // ApiVersions gets a response in every version, so only other APIs can fail here.
-            throw .notServed(header.apiKey, version: header.requestApiVersion)
+            throw .unsupportedRequest(header.apiKey, version: header.requestApiVersion)
         }
         guard entry.versions.contains(header.requestApiVersion) || header.apiKey == .apiVersions
         else {
-            throw .notServed(header.apiKey, version: header.requestApiVersion)
+            throw .unsupportedRequest(header.apiKey, version: header.requestApiVersion)
         }
         // The Fetch handler counts its own requests, once it knows whether the sender is a follower.
         if header.apiKey != .fetch {
             // ApiVersions can arrive in any version. The metrics count all unsupported versions as -1.
-            let isSpoken = entry.versions.contains(header.requestApiVersion)
-            metrics.requestBegun(header.apiKey, version: isSpoken ? header.requestApiVersion : -1)
-            connection?.makeWay()
+            let isSupported = entry.versions.contains(header.requestApiVersion)
+            metrics.requestStarted(header.apiKey, version: isSupported ? header.requestApiVersion : -1)
+            connection?.completeParkedFetches()
         }
         do throws(DecodeError) {
-            let scope = RequestScope(exchange: exchange, shard: shard, connection: connection)
-            if let allowed = try scope.passed { try entry.handle(allowed) }
-            if let connection, connection.isNodes == nil, !header.apiKey.isOfGreeting {
-                connection.isNodes = false
+            let scope = RequestScope(context: context, shard: shard, connection: connection)
+            if let allowed = try scope.authorizedScope { try entry.handle(allowed) }
+            if let connection, connection.isFromNode == nil, !header.apiKey.isHandshake {
+                connection.isFromNode = false
             }
         } catch {
             throw .malformedBody(header.apiKey, error)
@@ -52,7 +52,7 @@ package final class APIDispatcher: RequestHandler {
     }
 }
 
-extension RequestServer {
+extension RequestDispatcher {
     /// Creates a server that passes requests to the handlers in `table`, which run on `shard`.
     package convenience init(listener: ListenerContext, shard: Shard, table: APITable) {
         self.init(
@@ -63,7 +63,7 @@ extension RequestServer {
 
 extension ApiKey {
     /// True for the handshake APIs, with which both nodes and clients begin a connection.
-    fileprivate var isOfGreeting: Bool {
+    fileprivate var isHandshake: Bool {
         self == .apiVersions || self == .saslHandshake || self == .saslAuthenticate
     }
 }

@@ -10,18 +10,18 @@ package struct APIEntry: Sendable {
     package let key: ApiKey
     package let versions: ClosedRange<Int16>
     /// The lowest version that ApiVersions advertises. It can differ from the lowest version that the node accepts.
-    package let shownFrom: Int16
+    package let advertisedMinVersion: Int16
     package let listeners: [ListenerKind]
     let handle: @Sendable (RequestScope) throws(Failure) -> Void
 
     package init(
-        _ key: ApiKey, _ versions: ClosedRange<Int16>, shownFrom: Int16? = nil,
+        _ key: ApiKey, _ versions: ClosedRange<Int16>, advertisedMinVersion: Int16? = nil,
         on listeners: [ListenerKind],
         _ handle: @escaping @Sendable (RequestScope) throws(Failure) -> Void
     ) {
         self.key = key
         self.versions = versions
-        self.shownFrom = shownFrom ?? versions.lowerBound
+        self.advertisedMinVersion = advertisedMinVersion ?? versions.lowerBound
         self.listeners = listeners
         self.handle = handle
     }

@@ -16,7 +16,7 @@ extension Shard: MetadataListener {
         guard !context.isClosed else { return }
         context.image = next
         let placement = replicaManager.placement
-        guard placement.chooseAmongTwins() else { return }
+        guard placement.resolveDuplicateLogs() else { return }
         if placement.mustReconcile {
             brokerSettingsChanged()
             placement.reconcile()
@@ -66,9 +66,9 @@ extension Shard: MetadataListener {
 
     package func snapshotLoaded() { replicaManager.placement.mustReconcile = true }
 
-    package func accessChanged(_ authorizer: Authorizer) {
+    package func updateAuthorizer(_ authorizer: Authorizer) {
         context.authorizer = authorizer
-        coordinatorManager.accessChanged()
+        coordinatorManager.updateAuthorizer()
     }
 
     package func credentialsChanged(_ credentials: ScramCredentials) {
@@ -80,11 +80,11 @@ extension Shard: MetadataListener {
         fetcherManager.brokerRegistered()
     }
 
-    package func proposalAnswered(_ proposal: ISRProposal, _ verdict: ISRVerdict) {
-        replicaManager.proposalAnswered(proposal, verdict)
+    package func handleAlterPartitionOutcome(_ proposal: ISRProposal, _ outcome: AlterPartitionOutcome) {
+        replicaManager.handleAlterPartitionOutcome(proposal, outcome)
     }
 
-    package func isolationChanged(to status: LeaderIsolation.Status) {
+    package func isolationChanged(to status: LeaderIsolationDetector.Status) {
         replicaManager.isolationChanged(to: status)
     }
 

@@ -23,7 +23,7 @@ package final class Shard {
     package let connectionManager: ConnectionManager
     package let topicWaiter: TopicWaiter
     /// The share group delivery state of the partitions that this shard leads.
-    package private(set) lazy var shares = ShardShares(
+    package private(set) lazy var shares = SharePartitionManager(
         replicaManager: replicaManager, coordinatorManager: coordinatorManager)
     private let gauges: PartitionGauges
     package private(set) lazy var metadataResponder = MetadataResponder(self)
@@ -32,13 +32,13 @@ package final class Shard {
     /// The last known `kraft.version`. It comes from the quorum and is not part of the metadata image.
     package var kraftVersion: Int16 = 0
     /// The API versions of the active controller, or nil until this broker has received them.
-    package var controllerVersions: PeerVersions?
+    package var controllerVersions: PeerAPIVersions?
     /// All shards of the node by index, this one included. Set before the loops serve.
     package private(set) var peers: [LoopBound<Shard>] = []
     /// The node's control plane, which runs on the metadata loop. Set before the loops serve requests.
-    package private(set) var cluster: LoopBound<ClusterLink>?
+    package private(set) var controlPlane: LoopBound<ControlPlane>?
 
-    package init(index: Int, loop: any Loop, node: Node, storage: BrokerStorage) {
+    package init(index: Int, loop: any EventLoop, node: Node, storage: BrokerStorage) {
         context = ShardContext(index: index, loop: loop, node: node)
         gauges = PartitionGauges(registry: node.metrics)
         replicaManager = ReplicaManager(context: context, storage: storage)
@@ -67,14 +67,14 @@ package final class Shard {
     }
 
     /// Connects the shard to the control plane. Both arguments must refer to the same object.
-    package func connect(to cluster: LoopBound<ClusterLink>, as controlPlane: LoopBound<any ControlPlaneClient>) {
-        self.cluster = cluster
+    package func connect(to controlPlane: LoopBound<ControlPlane>, as controlPlane: LoopBound<any ControlPlaneClient>) {
+        self.controlPlane = controlPlane
         context.controlPlane = controlPlane
     }
 
     /// Starts the periodic update of this loop's liveness and gauges.
     package func start() {
-        context.loop.arm(at: context.loop.now + PartitionGauges.interval) { [self] in
+        context.loop.scheduleTimer(at: context.loop.now + PartitionGauges.interval) { [self] in
             context.node.health.dataLoopRan(context.index, at: context.loop.now)
             gauges.count(replicaManager, fetcherManager, fetchSessions)
             coordinatorManager.updateGauges()
@@ -85,7 +85,7 @@ package final class Shard {
 
     /// Drops the references to the control plane.
     package func disconnectFromCluster() {
-        cluster = nil
+        controlPlane = nil
         context.controlPlane = nil
     }
 

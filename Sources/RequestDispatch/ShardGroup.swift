@@ -13,7 +13,7 @@ package struct ShardGroup: Sendable {
     let appenders: [LoopBound<RecordAppender>]
     let fetchSessions: [LoopBound<FetchSessionManager>]
     let coordinatorManagers: [LoopBound<CoordinatorManager>]
-    let shares: [LoopBound<ShardShares>]
+    let shares: [LoopBound<SharePartitionManager>]
     package let logReceivers: [LoopBound<any LogReceiver>]
     package let logOwners: [LoopBound<any LogOwner>]
     package let metadataListeners: [LoopBound<any MetadataListener>]

@@ -10,7 +10,7 @@ package final class ConnectionManager {
     let context: ShardContext
     /// The credentials for SCRAM authentication.
     package var credentials = ScramCredentials()
-    package private(set) lazy var clientRefresher = ClientRefresher(context)
+    package private(set) lazy var clientRefresher = ClientMetadataRefresher(context)
     private(set) lazy var provisionalConnections = ProvisionalConnections(
         loop: context.loop, descriptorLimit: context.node.descriptorLimit, loopCount: context.node.world.dataLoops.count)
 
@@ -18,16 +18,16 @@ package final class ConnectionManager {
 
     /// Applies the connection rate quota and the connection limits to a new connection. Returns the reason to reject
     /// it, or nil if it is admitted and counted. Controller listeners have no quotas.
-    func refusal(ofConnectionFrom address: String, by listener: ListenerContext)
+    func connectionRejection(ofConnectionFrom address: String, by listener: ListenerContext)
         -> ConnectionRejection?
     {
         if listener.kind == .broker, context.image.hasQuotas,
             let rate = context.image.quota(
                 .connectionCreationRate, address: Identifier(address),
-                alias: PeerAddress.ruleHost(of: address)),
-            !context.node.clientQuotas.takeOne(
+                alias: PeerAddress.aclHost(of: address)),
+            !context.node.clientQuotas.tryConsumeOne(
                 of: .init(limit: .connectionCreationRate, address: address), rate: rate,
-                seconds: context.quotaSeconds, at: context.loop.now)
+                burstSeconds: context.quotaBurstSeconds, at: context.loop.now)
         {
             return .creationRate
         }
@@ -38,18 +38,18 @@ package final class ConnectionManager {
     /// Applies the connection limits to a new connection. Returns its handler, or nil to close it.
     package func admit(
         _ connection: any Connection, to listener: ListenerContext,
-        makeServer: () -> RequestServer
+        makeServer: () -> RequestDispatcher
     ) -> ClientConnection? {
         func makeHandler() -> ClientConnection {
             ClientConnection(server: makeServer(), connection: connection)
         }
         let mayBeBroker = expectsBrokers(on: listener)
-        let isOnReserve =
+        let usesDescriptorReserve =
             mayBeBroker && context.node.configuration.limitsConnections(to: listener)
-            && context.node.world.transport.descriptorSupply >= .noneForClients
+            && context.node.world.transport.descriptorPressure >= .rejectingClients
         let address = PeerAddress.host(of: connection.peer)
         let cause: ConnectionRejection? =
-            isOnReserve ? .descriptors : refusal(ofConnectionFrom: address, by: listener)
+            usesDescriptorReserve ? .descriptors : connectionRejection(ofConnectionFrom: address, by: listener)
         guard let rejection = cause else { return makeHandler() }
         guard mayBeBroker, provisionalConnections.reserveSlot() else {
             recordRejection(rejection, of: connection.peer, by: listener)
@@ -71,7 +71,7 @@ package final class ConnectionManager {
     func recordRejection(
         _ reason: ConnectionRejection, of peer: String, by listener: ListenerContext
     ) {
-        context.metrics.network.listener(listener.name).connectionRefused(reason)
+        context.metrics.network.listener(listener.name).connectionRejected(reason)
         context.node.log.write(
             .warn, "connectionRejected", peer: PeerAddress.host(of: peer),
             ["peer": peer, "listener": listener.name, "cause": reason.cause])

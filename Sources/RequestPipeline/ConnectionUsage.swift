@@ -5,10 +5,10 @@ package struct ConnectionUsage {
     /// The most topics that are tracked. A connection that uses more counts as using all topics.
     static let topicsMax = 64
 
-    /// The progress of a forced metadata refresh (`ClientRefresher`).
+    /// The progress of a forced metadata refresh (`ClientMetadataRefresher`).
     ///
     ///     none ◀──▶ pending ──▶ closing
-    package enum Refresh {
+    package enum MetadataRefreshState {
         case none
         /// The connection will be closed unless the client requests metadata first.
         case pending
@@ -16,8 +16,8 @@ package struct ConnectionUsage {
         case closing
     }
 
-    package var refresh = Refresh.none
-    /// The connection's key in the shard's `ClientRefresher`, or nil before it has used a topic.
+    package var refresh = MetadataRefreshState.none
+    /// The connection's key in the shard's `ClientMetadataRefresher`, or nil before it has used a topic.
     var registration: UInt64?
     /// The broker that replicates over this connection, if any.
     package var follower: BrokerID?

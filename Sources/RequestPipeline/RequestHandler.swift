@@ -1,9 +1,9 @@
-/// Handles the requests that a `RequestServer` has received. All methods are called on the connection's loop.
+/// Handles the requests that a `RequestDispatcher` has received. All methods are called on the connection's loop.
 package protocol RequestHandler: AnyObject {
     /// Starts to handle a request. The dispatcher must either throw or have the exchange completed exactly once.
     ///
     /// - Parameter connection: The connection that received the request, or nil if the request was forwarded.
-    func dispatch(_ exchange: Exchange, connection: ClientConnection?) throws(RequestError)
+    func dispatch(_ exchange: RequestContext, connection: ClientConnection?) throws(RequestError)
     /// Ends the share sessions that were opened on a connection that has closed.
     func shareConnectionClosed(_ connection: UInt64)
 }

@@ -6,9 +6,9 @@ package import Wire
 /// Decoding, authorizing and handling an entry takes a few microseconds and a few hundred bytes. These limits
 /// therefore bound the memory of a request and the time for which it holds an event loop. The broker closes the
 /// connection of a request that exceeds them, as it does for one that exceeds `socket.request.max.bytes`.
-package enum RequestEntries {
+package enum RequestEntryLimits {
     /// The limit for most APIs.
-    static let standardMax = 250_000
+    static let defaultMax = 250_000
     /// The limit for APIs that visit a coordinator or validate a configuration for each entry.
     static let costlyMax = 100_000
     /// The limit for APIs that compare each entry with many others. No limit is lower.
@@ -19,7 +19,7 @@ package enum RequestEntries {
     /// How often a describe request is served for the same resource. Further repetitions are ignored.
     package static let repeatsMax = 4
     /// The estimated memory of one entry while its request is in flight.
-    package static let memoryEach = 256
+    package static let memoryPerEntry = 256
     /// Requests with at most this many entries are charged to the `RequestBudget` by their frame alone.
     package static let unchargedMax = 64
 
@@ -42,7 +42,7 @@ package enum RequestEntries {
     ]
 
     /// The number of entries that a request of `api` may have.
-    static func limit(of api: ApiKey) -> Int { limits[api] ?? standardMax }
+    static func limit(of api: ApiKey) -> Int { limits[api] ?? defaultMax }
 
     /// Decodes a request body and returns it with its number of entries.
     ///

@@ -8,32 +8,32 @@ internal import Wire
 extension ShardContext {
     /// The burst allowance, in seconds of quota. It matches Kafka's sampled rate, which starts with all quota windows
     /// but one.
-    var quotaSeconds: Double {
+    var quotaBurstSeconds: Double {
         let windows = brokerSettings.int("quota.window.num")
         return Double(max(windows - 1, 1) * brokerSettings.int("quota.window.size.seconds"))
     }
 
     /// Records the bytes that a client produced or fetched, and returns its throttle time.
     package func charge(
-        _ amount: @autoclosure () -> Int, to exchange: Exchange, _ limit: QuotaLimit
+        _ amount: @autoclosure () -> Int, to context: RequestContext, _ limit: ClientQuotaType
     ) -> Duration {
         guard image.hasQuotas else { return .zero }
         let bytes = amount()
         guard bytes > 0,
             let found = image.quota(
-                limit, user: exchange.user, clientID: exchange.header.clientID ?? "")
+                limit, user: context.user, clientID: context.header.clientID ?? "")
         else { return .zero }
-        return node.clientQuotas.take(
+        return node.clientQuotas.consume(
             Double(bytes), of: .init(limit: limit, share: found.share), rate: found.value,
-            seconds: quotaSeconds, at: loop.now)
+            burstSeconds: quotaBurstSeconds, at: loop.now)
     }
 
     /// The maximum size in bytes of one fetch by this consumer, which is the burst allowance of its quota.
-    package func readingLimit(of exchange: Exchange) -> Int {
+    package func fetchQuotaLimit(of context: RequestContext) -> Int {
         guard image.hasQuotas,
             let found = image.quota(
-                .consumerByteRate, user: exchange.user, clientID: exchange.header.clientID ?? "")
+                .consumerByteRate, user: context.user, clientID: context.header.clientID ?? "")
         else { return .max }
-        return max(Int(saturating: found.value * quotaSeconds), 0)
+        return max(Int(saturating: found.value * quotaBurstSeconds), 0)
     }
 }

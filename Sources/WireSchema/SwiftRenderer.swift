@@ -15,7 +15,7 @@ public enum SwiftRenderer {
             }
             StructRenderer(
                 message: message, name: message.name, versions: message.versions,
-                fields: message.fields, isMessage: true, about: message.about,
+                fields: message.fields, isMessage: true, documentation: message.documentation,
                 writesJSON: isRecord
             ).render(&code)
         }
@@ -43,7 +43,7 @@ public enum SwiftRenderer {
         var code = header()
         code.block("extension ApiKey") { code in
             for (api, _) in apis {
-                for line in api.about { code.line("/// \(line)") }
+                for line in api.documentation { code.line("/// \(line)") }
                 let name = SwiftNames.lowerFirst(api.name)
                 code.line("public static let \(name) = ApiKey(rawValue: \(api.key))")
             }

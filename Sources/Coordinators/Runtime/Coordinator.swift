@@ -6,7 +6,7 @@ package import ServerCore
 /// A group, transaction or share coordinator for one partition of an internal topic, valid for one leader epoch.
 package protocol Coordinator: PartitionCoordinator, SendableMetatype {
     var context: ShardContext { get }
-    /// Calls `body` with `refusal` once the log is loaded, or earlier if loading takes too long.
+    /// Calls `body` with `rejection` once the log is loaded, or earlier if loading takes too long.
     func whenLoaded(_ body: @escaping (ErrorCode?) -> Void)
     /// Loads the partition's log and then starts to serve requests.
     func load()
@@ -14,7 +14,7 @@ package protocol Coordinator: PartitionCoordinator, SendableMetatype {
 
 extension Coordinator {
     /// Ignores the marker. Only the group coordinator has transactional state in its partition.
-    package func transactionEnded(_ end: TransactionEnd, requiredOffset: Offset) {}
+    package func transactionEnded(_ end: TransactionMarkerWrite, requiredOffset: Offset) {}
 
     /// Attaches the coordinator to `partition`. Loading starts in a later loop iteration, because the current one may
     /// make this broker the leader of many partitions.
@@ -30,11 +30,11 @@ extension Coordinator {
 extension Coordinator {
     /// True if no other broker can have become the coordinator. The lease alone is not enough, because a replaced
     /// broker later obtains a new lease.
-    var isTrusted: Bool { refusal == nil && context.node.lease.isHeld(at: context.loop.now) }
+    var hasValidLease: Bool { rejection == nil && context.node.lease.isHeld(at: context.loop.now) }
 
-    /// Calls `body` once `isTrusted` is true, or with NOT_COORDINATOR if it does not become true.
-    package func whenTrusted(_ body: @escaping (ErrorCode) -> Void) {
-        context.whenLeased(unless: { [weak self] in self.map { $0.refusal != nil } ?? true }) {
+    /// Calls `body` once `hasValidLease` is true, or with NOT_COORDINATOR if it does not become true.
+    package func whenLeaseIsValid(_ body: @escaping (ErrorCode) -> Void) {
+        context.whenLeased(unless: { [weak self] in self.map { $0.rejection != nil } ?? true }) {
             body($0 ? .none : .notCoordinator)
         }
     }

@@ -8,21 +8,21 @@ internal import Raft
 internal import ServerCore
 internal import Telemetry
 
-extension RaftDriver: RecordLog {
+extension RaftDriver: MetadataLogWriter {
     package var quorumMembership: QuorumMembership {
         QuorumMembership(
             kraftVersion: raft.log.voters.kraftVersion, voters: raft.voters.voters.map(\.key.id),
-            upgradeRefusal: raft.refusalOfUpgrade(to: raft.log.voters.kraftVersion + 1)
+            upgradeRejectionReason: raft.rejectionOfUpgrade(to: raft.log.voters.kraftVersion + 1)
                 .map { $0.message ?? $0.error.name })
     }
 
-    package var isFollowed: Bool { raft.isFollowed(at: loop.now) }
+    package var hasMajorityContact: Bool { raft.hasActiveMajority(at: loop.now) }
 
     package func raiseKRaftVersion(to level: Int16) -> Result<Offset, ControllerError> {
         guard !isSuspended, !isStopped else { return .failure(ControllerDriver.notController) }
         precondition(!isRunning, "the listener must not append while effects are running")
-        if let refusal = raft.refusalOfUpgrade(to: level) {
-            return .failure(ControllerError(refusal.error, refusal.message ?? refusal.error.name))
+        if let rejection = raft.rejectionOfUpgrade(to: level) {
+            return .failure(ControllerError(rejection.error, rejection.message ?? rejection.error.name))
         }
         handleFirst { raft, now, effects in
             raft.raiseKRaftVersion(to: level, now: now, &effects)
@@ -34,7 +34,7 @@ extension RaftDriver: RecordLog {
     }
 
     package func append(
-        _ records: [MetadataRecord], versions: RecordVersions, in term: Term
+        _ records: [MetadataRecord], versions: MetadataRecordVersions, in term: Term
     ) -> Offset? {
         do throws(ProposeError) {
             return try propose(records, versions: versions, in: term)

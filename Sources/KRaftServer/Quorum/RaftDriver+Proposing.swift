@@ -23,14 +23,14 @@ extension RaftDriver {
     ///
     /// - Parameter versions: The record versions that every node of the cluster can read.
     func propose(
-        _ records: [MetadataRecord], versions: RecordVersions = .newest, in term: Term
+        _ records: [MetadataRecord], versions: MetadataRecordVersions = .newest, in term: Term
     ) throws(ProposeError) -> Offset {
         guard !isSuspended, !isStopped, raft.isLeader, raft.term == term else { throw .notLeader }
         precondition(!isRunning, "the listener must not append while effects are running")
         precondition(!records.isEmpty, "an append must contain records")
         let batches: [SharedBytes]
         do throws(EncodeError) {
-            batches = try MetadataBatches.encode(
+            batches = try MetadataBatchCodec.encode(
                 records, in: versions, from: store.log.logEndOffset, term: term,
                 timestamp: loop.wallTime)
         } catch {
@@ -48,12 +48,12 @@ extension RaftDriver {
     }
 
     /// Appends encoded batches to the log.
-    func write(_ batches: [SharedBytes]) throws(LogError) -> AppendedRun {
+    func write(_ batches: [SharedBytes]) throws(LogError) -> AppendedBatches {
         var views: [RecordBatchView] = []
         let end = store.log.logEndOffset
         for bytes in batches {
             do throws(LogError) {
-                try appendWhole(bytes)
+                try appendAtomically(bytes)
             } catch {
                 if error.isNoSpace, store.log.logEndOffset > end {
                     try store.log.truncate(to: end, now: loop.wallTime)
@@ -67,7 +67,7 @@ extension RaftDriver {
             }
         }
         do throws(MetadataBatchError) {
-            guard let run = try MetadataBatches.run(of: views) else {
+            guard let run = try MetadataBatchCodec.run(of: views) else {
                 preconditionFailure("an append must contain records")
             }
             return run

@@ -18,46 +18,46 @@ internal import WireMessages
 /// - v9: can look up the latest tiered offset (KIP-1005).
 /// - v11: can look up the earliest offset that is pending upload (KIP-1023).
 enum ListOffsetsHandler {
-    private typealias Question = OffsetLookup.Question
-    private typealias Answer = OffsetLookup.Answer
+    private typealias PartitionLookup = OffsetLookup.PartitionLookup
+    private typealias PartitionLookupResult = OffsetLookup.PartitionLookupResult
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: ListOffsetsRequest = try scope.request()
         let shard = scope.shard
-        let version = scope.exchange.version
-        let reader: FetchReader =
+        let version = scope.context.version
+        let reader: FetchClient =
             request.replicaID >= 0
             ? .follower(BrokerID(request.replicaID), .none)
             : .consumer(
                 readCommitted: request.isolationLevel == 1,
                 // Debugging tools (replica ID -2) may query any replica. Consumers must query the leader.
                 at: request.replicaID == -2
-                    ? ClientPlace(
-                        rack: "", listener: scope.exchange.listener.name, isTool: true) : nil)
-        var items: [PartitionQuery<Question, Answer>.Item] = []
+                    ? ClientLocation(
+                        rack: "", listener: scope.context.listener.name, isTool: true) : nil)
+        var items: [PartitionQuery<PartitionLookup, PartitionLookupResult>.Item] = []
         let duplicates = duplicates(in: request)
         for topic in request.topics {
             let id = shard.context.image.topicID(named: topic.name)
             for partition in topic.partitions {
-                var question = Question(
+                var lookup = PartitionLookup(
                     index: partition.partitionIndex, timestamp: partition.timestamp,
                     currentLeaderEpoch: LeaderEpoch(partition.currentLeaderEpoch), reader: reader,
                     version: version)
-                question.isDuplicate = duplicates.contains(
+                lookup.isDuplicate = duplicates.contains(
                     TopicPartition(topic.name, partition.partitionIndex))
                 let key = id.map { PartitionKey($0, partition.partitionIndex) }
-                items.append(.init(key: question.isDuplicate ? nil : key, question: question))
+                items.append(.init(key: lookup.isDuplicate ? nil : key, query: lookup))
             }
         }
-        let exchange = scope.exchange
-        PartitionQuery.run(on: shard.replicaManager, items, readsHighWatermark: !reader.isFollower) { question in
-            Answer(
-                index: question.index,
-                error: question.isDuplicate ? .invalidRequest : .unknownTopicOrPartition)
-        } askAsync: { replicaManager, key, question, reply in
-            OffsetLookup.answer(replicaManager, key, question, reply: reply)
-        } finish: { answers in
-            exchange.respond(response(request, version, answers))
+        let context = scope.context
+        PartitionQuery.run(on: shard.replicaManager, items, readsHighWatermark: !reader.isFollower) { lookup in
+            PartitionLookupResult(
+                index: lookup.index,
+                error: lookup.isDuplicate ? .invalidRequest : .unknownTopicOrPartition)
+        } asyncHandler: { replicaManager, key, lookup, reply in
+            OffsetLookup.resolve(replicaManager, key, lookup, reply: reply)
+        } finish: { results in
+            context.respond(response(request, version, results))
         }
     }
 
@@ -74,24 +74,24 @@ enum ListOffsetsHandler {
     }
 
     private static func response(
-        _ request: ListOffsetsRequest, _ version: Int16, _ answers: [Answer]
+        _ request: ListOffsetsRequest, _ version: Int16, _ results: [PartitionLookupResult]
     ) -> ListOffsetsResponse {
         var response = ListOffsetsResponse()
-        var next = answers.makeIterator()
+        var next = results.makeIterator()
         for topic in request.topics {
-            var answered = ListOffsetsResponse.ListOffsetsTopicResponse()
-            answered.name = topic.name
+            var entry = ListOffsetsResponse.ListOffsetsTopicResponse()
+            entry.name = topic.name
             for _ in topic.partitions {
-                guard let answer = next.next() else { break }
+                guard let lookupResult = next.next() else { break }
                 var partition = ListOffsetsResponse.ListOffsetsPartitionResponse()
-                partition.partitionIndex = answer.index
-                partition.errorCode = answer.error
-                partition.timestamp = answer.timestamp
-                partition.offset = answer.offset
-                if version >= 4 { partition.leaderEpoch = answer.epoch }
-                answered.partitions.append(partition)
+                partition.partitionIndex = lookupResult.index
+                partition.errorCode = lookupResult.error
+                partition.timestamp = lookupResult.timestamp
+                partition.offset = lookupResult.offset
+                if version >= 4 { partition.leaderEpoch = lookupResult.epoch }
+                entry.partitions.append(partition)
             }
-            response.topics.append(answered)
+            response.topics.append(entry)
         }
         return response
     }

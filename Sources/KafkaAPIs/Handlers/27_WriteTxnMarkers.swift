@@ -13,8 +13,8 @@ enum WriteTxnMarkersHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: WriteTxnMarkersRequest = try scope.request()
-        scope.isByNode()
-        let exchange = scope.exchange
-        TransactionMarkerWriter.write(request, by: scope.shard.appender) { exchange.respond($0) }
+        scope.markAsFromNode()
+        let context = scope.context
+        TransactionMarkerWriter.write(request, by: scope.shard.appender) { context.respond($0) }
     }
 }

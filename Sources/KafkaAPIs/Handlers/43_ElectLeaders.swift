@@ -15,22 +15,22 @@ enum ElectLeadersHandler {
 
     static func handle(
         _ request: ElectLeadersRequest, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (ElectLeadersResponse) -> Void
+        completion: @escaping (ElectLeadersResponse) -> Void
     ) {
         let kind = version == 0 ? preferred : request.electionType
         guard kind == preferred || kind == unclean else {
             var response = ElectLeadersResponse()
             response.errorCode = .invalidRequest
-            answer(response)
+            completion(response)
             return
         }
         let partitions = request.topicPartitions?.flatMap { topic in
             topic.partitions.map { TopicPartition(topic.topic, $0) }
         }
-        driver.decide(patience: Duration(patienceMs: request.timeoutMs)) { controller, _ in
+        driver.execute(commitTimeout: Duration(timeoutMs: request.timeoutMs)) { controller, _ in
             controller.electLeaders(of: partitions, isUnclean: kind == unclean)
         } completion: { outcome in
-            answer(ElectLeadersResponse.make(outcome, asked: partitions, version))
+            completion(ElectLeadersResponse.make(outcome, requested: partitions, version))
         }
     }
 }

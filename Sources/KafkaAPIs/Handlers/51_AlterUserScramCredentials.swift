@@ -19,12 +19,12 @@ enum AlterUserScramCredentialsHandler {
 
     static func handle(
         _ request: Request, version: Int16, _ driver: ControllerDriver,
-        answer: @escaping (Response) -> Void
+        completion: @escaping (Response) -> Void
     ) {
         // Limit the changes, because each one computes two digests on the metadata loop and delays other requests.
         guard request.deletions.count + request.upsertions.count <= alterationsMax else {
-            answer(
-                Response.refused(
+            completion(
+                Response.errorResponse(
                     request, .policyViolation,
                     "A request may change \(alterationsMax) credentials at most."))
             return
@@ -33,21 +33,21 @@ enum AlterUserScramCredentialsHandler {
         do throws(CryptographyError) {
             alterations = try self.alterations(request)
         } catch {
-            answer(Response.refused(request, .unknownServerError, error.description))
+            completion(Response.errorResponse(request, .unknownServerError, error.description))
             return
         }
-        driver.decide { controller, _ in
+        driver.execute { controller, _ in
             controller.alterScramCredentials(alterations)
         } completion: { outcome in
-            if let refusal = outcome.refusal {
-                answer(Response.refused(request, refusal.code, refusal.message))
+            if let rejection = outcome.rejection {
+                completion(Response.errorResponse(request, rejection.code, rejection.message))
                 return
             }
             var response = Response()
             response.results = (outcome.value ?? []).map { user, error in
                 .init(user: user, errorCode: error?.code ?? .none, errorMessage: error?.message)
             }
-            answer(response)
+            completion(response)
         }
     }
 
@@ -55,7 +55,7 @@ enum AlterUserScramCredentialsHandler {
         _ request: Request
     ) throws(CryptographyError) -> [ScramAlteration] {
         var alterations = request.deletions.map {
-            ScramAlteration.remove(ScramKey(user: $0.name, mechanism: $0.mechanism))
+            ScramAlteration.remove(ScramCredentialKey(user: $0.name, mechanism: $0.mechanism))
         }
         for credential in request.upsertions {
             var record = UserScramCredentialRecord()

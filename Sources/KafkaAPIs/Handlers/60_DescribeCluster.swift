@@ -16,7 +16,7 @@ enum DescribeClusterHandler {
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeClusterRequest = try scope.request()
-        let listener = scope.exchange.listener
+        let listener = scope.context.listener
         var response = DescribeClusterResponse()
         response.endpointType = request.endpointType
         response.clusterID = scope.shard.context.node.clusterID
@@ -33,7 +33,7 @@ enum DescribeClusterHandler {
         } else {
             fill(&response, request, scope)
         }
-        scope.exchange.respond(response)
+        scope.context.respond(response)
     }
 
     private static func fill(
@@ -41,12 +41,12 @@ enum DescribeClusterHandler {
         _ scope: RequestScope
     ) {
         let shard = scope.shard
-        let name = scope.exchange.listener.name
+        let name = scope.context.listener.name
         if request.includeClusterAuthorizedOperations {
             response.clusterAuthorizedOperations = scope.access.clusterOperations
         }
         if request.endpointType == brokersType {
-            response.controllerID = shard.context.shownController(on: name).rawValue
+            response.controllerID = shard.context.advertisedController(on: name).rawValue
             for broker in shard.context.image.allBrokers
             where !broker.isFenced || request.includeFencedBrokers {
                 guard let endpoint = broker.endpoint(of: name) else { continue }
@@ -67,12 +67,12 @@ enum DescribeClusterHandler {
     private static func node(
         _ id: BrokerID, _ endpoint: Endpoint, rack: Identifier?, isFenced: Bool
     ) -> DescribeClusterResponse.DescribeClusterBroker {
-        var shown = DescribeClusterResponse.DescribeClusterBroker()
-        shown.brokerID = id.rawValue
-        shown.host = endpoint.host
-        shown.port = Int32(endpoint.port)
-        shown.rack = rack
-        shown.isFenced = isFenced
-        return shown
+        var entry = DescribeClusterResponse.DescribeClusterBroker()
+        entry.brokerID = id.rawValue
+        entry.host = endpoint.host
+        entry.port = Int32(endpoint.port)
+        entry.rack = rack
+        entry.isFenced = isFenced
+        return entry
     }
 }

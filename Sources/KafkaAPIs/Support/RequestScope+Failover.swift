@@ -10,20 +10,20 @@ internal import WireMessages
 
 extension RequestScope {
     /// Records a Fetch request for failover handling: which follower is alive, or which topics a consumer reads.
-    func trackFetch(_ request: FetchRequest, by reader: FetchReader) {
+    func trackFetch(_ request: FetchRequest, by reader: FetchClient) {
         guard let connection else { return }
         switch reader {
         case .follower(let id, _):
-            guard connection.isNodes == true else { return }
+            guard connection.isFromNode == true else { return }
             connection.usage.follower = id
             guard !shard.context.node.lease.isHeld(at: shard.context.loop.now) else { return }
-            shard.cluster?.run { $0.isolationMonitor?.followerFetched(id) }
+            shard.controlPlane?.run { $0.isolationMonitor?.followerFetched(id) }
         case .consumer:
             for topic in request.topics {
                 let id =
-                    exchange.version >= 13
+                    context.version >= 13
                     ? TopicID(topic.topicID) : shard.context.image.topicID(named: topic.topic)
-                if let id { connection.uses(id) }
+                if let id { connection.recordTopicUse(id) }
             }
         }
     }

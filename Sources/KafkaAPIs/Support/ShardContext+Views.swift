@@ -14,7 +14,7 @@ extension ShardContext {
     /// Returns the broker to which clients should send admin requests. Every broker forwards them, so this broker
     /// names itself: it is known to be alive, whereas the active controller may just have died. A fenced broker is
     /// missing from the broker list and names another one.
-    func shownController(on listener: String) -> BrokerID {
+    func advertisedController(on listener: String) -> BrokerID {
         if image.endpoint(of: nodeID, on: listener) != nil { return nodeID }
         return image.allBrokers.first { image.endpoint(of: $0.id, on: listener) != nil }?.id
             ?? .none

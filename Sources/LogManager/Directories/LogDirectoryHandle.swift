@@ -9,7 +9,7 @@ internal import Synchronization
 ///     online ── a write runs out of space ─▶ full ── space is freed ─▶ online
 ///        └──────── a sync fails ──────────────┴──────▶ offline, until the process restarts
 ///
-/// Independently of these states, a directory is stalled while a sync is overdue (`StallMonitor`).
+/// Independently of these states, a directory is stalled while a sync is overdue (`DiskStallMonitor`).
 package final class LogDirectoryHandle: Sendable {
     package let id: DirectoryID
     package let path: String
@@ -18,7 +18,7 @@ package final class LogDirectoryHandle: Sendable {
     /// The thread for slow background work, such as file deletion and compaction.
     package let background: any Flusher
     /// Bytes that must be free before a full directory is written to again.
-    package static let roomMin: Int64 = 1 << 20
+    package static let freeBytesMin: Int64 = 1 << 20
 
     private let failed = Atomic<Bool>(false)
     private let full = Atomic<Bool>(false)
@@ -26,7 +26,7 @@ package final class LogDirectoryHandle: Sendable {
     /// The deleted logs that may still have entries in the checkpoint files, each with the checkpoint round in which it
     /// was deleted.
     private let stale = Mutex<(round: Int, written: Int, names: [TopicPartition: Int])>((0, 0, [:]))
-    private let kept = Mutex<DiskReserve?>(nil)
+    private let storedReserve = Mutex<DiskReserve?>(nil)
     private let isSyncDue = Atomic<Bool>(false)
 
     init(id: DirectoryID, path: String, flusher: any Flusher, background: any Flusher) {
@@ -37,7 +37,7 @@ package final class LogDirectoryHandle: Sendable {
     }
 
     /// Schedules a sync of the directory's entries. Calls made before that sync starts share it.
-    package func syncNamesSoon(
+    package func scheduleDirectorySync(
         on fileSystem: any FileSystem, failed: @escaping @Sendable (FileError) -> Void
     ) {
         guard !isSyncDue.exchange(true, ordering: .acquiringAndReleasing) else { return }
@@ -71,21 +71,21 @@ package final class LogDirectoryHandle: Sendable {
 
     /// The space reserved for the metadata log, if that log is in this directory.
     package var reserve: DiskReserve? {
-        get { kept.withLock { $0 } }
-        set { kept.withLock { $0 = newValue } }
+        get { storedReserve.withLock { $0 } }
+        set { storedReserve.withLock { $0 = newValue } }
     }
 
     /// Marks the directory as full. Returns true if it was not full before.
     @discardableResult
-    package func noteFull() -> Bool { !full.exchange(true, ordering: .acquiringAndReleasing) }
+    package func markFull() -> Bool { !full.exchange(true, ordering: .acquiringAndReleasing) }
 
     /// Clears the full state and returns true if enough space is free again. Blocks on disk I/O.
-    func lookForRoom(on fileSystem: any FileSystem) throws(FileError) -> Bool {
+    func recheckFreeSpace(on fileSystem: any FileSystem) throws(FileError) -> Bool {
         guard isFull else { return false }
         let reserve = reserve
         let owed = reserve.map { $0.isHeld ? 0 : $0.size } ?? 0
-        guard try fileSystem.freeBytes(at: path) >= Self.roomMin + owed else { return false }
-        try reserve?.take()
+        guard try fileSystem.freeBytes(at: path) >= Self.freeBytesMin + owed else { return false }
+        try reserve?.allocate()
         return full.exchange(false, ordering: .acquiringAndReleasing)
     }
 
@@ -99,21 +99,21 @@ package final class LogDirectoryHandle: Sendable {
     // MARK: Checkpoints
 
     /// Records that a log was deleted, so that a new log of the same name does not inherit its checkpoint entries.
-    package func checkpointsOutlive(_ name: TopicPartition) {
+    package func markCheckpointsStale(_ name: TopicPartition) {
         stale.withLock { $0.names[name] = $0.round }
     }
 
     /// Returns true if the checkpoint files may still have entries for an earlier log of this name.
-    package func mayInherit(_ name: TopicPartition) -> Bool { stale.withLock { $0.names[name] != nil } }
+    package func hasStaleCheckpoints(_ name: TopicPartition) -> Bool { stale.withLock { $0.names[name] != nil } }
 
     /// The latest round of writing all checkpoint files. That round may still list a log that is deleted now.
     package var round: Int { stale.withLock { $0.round } }
 
     /// Returns true if the checkpoint files no longer list the logs that were deleted in `round`.
-    package func areRowsGone(since round: Int) -> Bool { stale.withLock { $0.written > round } }
+    package func areStaleEntriesRemoved(since round: Int) -> Bool { stale.withLock { $0.written > round } }
 
     /// Starts a round of writing all checkpoint files and returns its number.
-    func checkpointsBegin() -> Int {
+    func beginCheckpointRound() -> Int {
         stale.withLock { stale in
             stale.round += 1
             return stale.round

@@ -1,11 +1,11 @@
 package import Model
 
-/// Receives what `LogLoading` finds for the partitions of one shard. All methods are called on that shard's loop.
+/// Receives what `StartupLogLoader` finds for the partitions of one shard. All methods are called on that shard's loop.
 package protocol LogReceiver: AnyObject, SendableMetatype {
     /// Takes ownership of an opened log.
-    func adopt(_ found: FoundLog)
+    func adopt(_ found: LoadedLog)
     /// Records the marker of a move between log directories.
-    func adopt(_ mark: MoveMark)
+    func adopt(_ mark: ReplicaMoveMarker)
     /// Records that a partition's log could not be opened.
     func markUnreadable(_ key: PartitionKey, name: TopicPartition, in directory: LogDirectoryHandle)
     /// Deletes the files of removed logs once the checkpoint files written after `round` no longer list them.

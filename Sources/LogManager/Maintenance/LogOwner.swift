@@ -26,7 +26,7 @@ package protocol LogOwner: AnyObject, SendableMetatype {
     func reportFailure(of directory: DirectoryID)
     /// Closes every log, then calls `done` with the offsets to checkpoint and the directories in which a log failed to
     /// close.
-    func closeLogs(_ done: @escaping (CloseGather.Offsets, Set<DirectoryID>) -> Void)
+    func closeLogs(_ done: @escaping (CheckpointOffsetCollector.Offsets, Set<DirectoryID>) -> Void)
 }
 
 /// A maintenance pass over all logs, which processes a few logs per loop iteration.

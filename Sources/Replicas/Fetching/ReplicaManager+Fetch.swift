@@ -6,27 +6,27 @@ internal import Telemetry
 extension ReplicaManager {
     /// Reads the parts of a fetch that belong to this shard.
     func read(
-        _ parts: [FetchPart], for reader: FetchReader, limit: Int, isArrival: Bool
-    ) -> [(Int, FetchAnswer)] {
+        _ parts: [ResolvedFetchPartition], for reader: FetchClient, limit: Int, isFirstRead: Bool
+    ) -> [(Int, FetchPartitionResult)] {
         context.metrics.fetchPartitionsRead.add(Int64(parts.count))
         resetCopyAllowance()
-        var room = limit
+        var remainingBytes = limit
         var isEmpty = true
-        var results: [(Int, FetchAnswer)] = []
+        var results: [(Int, FetchPartitionResult)] = []
         results.reserveCapacity(parts.count)
         for part in parts {
             guard let partition = partitions[part.key] else {
-                results.append((part.index, absence(of: part.key)))
+                results.append((part.index, missingPartitionResult(of: part.key)))
                 continue
             }
-            var answer = partition.read(
-                part.target, for: reader, limit: max(room, 0), takesOversized: isEmpty,
-                isArrival: isArrival)
-            answer.settled = partition.settled(after: answer, to: part.target, of: reader)
-            if !answer.records.isEmpty { isEmpty = false }
-            if answer.isFailure { context.metrics.fetchFailed(topic: partition.name.topic) }
-            room -= answer.recordBytes
-            results.append((part.index, answer))
+            var result = partition.read(
+                part.target, for: reader, limit: max(remainingBytes, 0), allowsOversizedBatch: isEmpty,
+                isFirstRead: isFirstRead)
+            result.caughtUpState = partition.caughtUpState(after: result, to: part.target, of: reader)
+            if !result.records.isEmpty { isEmpty = false }
+            if result.isFailure { context.metrics.fetchFailed(topic: partition.name.topic) }
+            remainingBytes -= result.recordBytes
+            results.append((part.index, result))
         }
         return results
     }
@@ -34,7 +34,7 @@ extension ReplicaManager {
     /// Parks a fetch. The watch fires on the first change after the results in `seen`, or immediately if one has
     /// occurred.
     func watch(
-        _ parts: [FetchPart], past seen: [FetchAnswer], for reader: FetchReader,
+        _ parts: [ResolvedFetchPartition], past seen: [FetchPartitionResult], for reader: FetchClient,
         _ operation: LoopBound<any FetchWatchListener>, round: Int
     ) -> LoopBound<FetchWatch> {
         let watch = FetchWatch(operation: operation, round: round, isFollower: reader.isFollower)
@@ -42,12 +42,12 @@ extension ReplicaManager {
             guard let partition = partitions[part.key],
                 partition.serves(reader),
                 partition.readableEnd(for: reader) == seen[part.index].readableEnd,
-                !part.target.lacks(partition.highWatermark)
+                !part.target.needsHighWatermark(partition.highWatermark)
             else {
                 watch.fire()
                 break
             }
-            if part.target.knownHighWatermark != Offset(.max) { watch.heedsHighWatermark = true }
+            if part.target.knownHighWatermark != Offset(.max) { watch.firesOnHighWatermark = true }
             partition.fetchWatches.add(watch)
         }
         return LoopBound(watch, on: context.loop)

@@ -21,13 +21,13 @@ package final class ReplicaFetcherManager: FollowerListener {
     /// Notifies the fetcher that the follower can acknowledge a higher offset to the leader.
     package func followerAdvanced(_ partition: Partition) {
         guard case .follower(let leader) = partition.role else { return }
-        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.ready(partition)
+        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.resumeAfterSync(partition)
     }
 
     /// Notifies the fetcher that the follower's log start or end offset differs from what it last sent to the leader.
-    package func fetchAgain(_ partition: Partition) {
+    package func followerOffsetsChanged(_ partition: Partition) {
         guard case .follower(let leader) = partition.role else { return }
-        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.again(partition)
+        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.offsetsChanged(partition)
     }
 
     private func fetcher(for leader: BrokerID, _ directory: LogDirectoryHandle) -> ReplicaFetcher {
@@ -58,7 +58,7 @@ package final class ReplicaFetcherManager: FollowerListener {
 
     /// Has all fetchers send a request soon, after this broker has registered.
     package func brokerRegistered() {
-        for fetcher in fetchersInOrder { fetcher.pumpSoon() }
+        for fetcher in fetchersInOrder { fetcher.scheduleFetch() }
     }
 
     /// Breaks the reference cycles of the fetchers when a simulated process ends.

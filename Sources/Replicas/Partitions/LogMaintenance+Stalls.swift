@@ -10,7 +10,7 @@ extension LogMaintenance {
     package func leaveISRs(inStalled directory: DirectoryID) {
         guard !context.isClosed else { return }
         for partition in replicaManager.partitionsInOrder where partition.directory.id == directory {
-            guard partition.countedEnd < partition.log.logEndOffset, let leader = partition.leader,
+            guard partition.acknowledgeableEnd < partition.log.logEndOffset, let leader = partition.leader,
                 leader.inSyncReplicas.count > leader.effectiveMinInSync
             else { continue }
             let successor = leader.inSyncReplicas.filter { $0 != context.nodeID }.max {

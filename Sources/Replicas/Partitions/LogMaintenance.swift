@@ -43,11 +43,11 @@ package final class LogMaintenance: LogOwner {
     /// Returns the offsets of the given checkpoint kind for every log of this shard, by directory.
     package func offsets(_ kind: OffsetCheckpoint.Kind) -> [DirectoryID: [TopicPartition: Offset]] {
         var offsets: [DirectoryID: [TopicPartition: Offset]] = [:]
-        for partition in replicaManager.partitions.values + replicaManager.placement.twins {
+        for partition in replicaManager.partitions.values + replicaManager.placement.duplicateLogs {
             let offset: Offset
             switch kind {
             case .highWatermark: offset = partition.highWatermark
-            case .recoveryPoint: offset = partition.log.recoveryPointTaken()
+            case .recoveryPoint: offset = partition.log.beginRecoveryPointCheckpoint()
             case .logStart: offset = partition.log.logStartOffset
             case .cleaner:
                 guard partition.log.cleanedUpTo > .zero else { continue }
@@ -68,12 +68,12 @@ package final class LogMaintenance: LogOwner {
             guard let point = points[partition.name] else { continue }
             let waited = partition.log.isRecoveryPointLowered
             // The entries are not valid while the files may still list an earlier partition of the same name.
-            guard !partition.directory.mayInherit(partition.name) else { continue }
+            guard !partition.directory.hasStaleCheckpoints(partition.name) else { continue }
             partition.log.recoveryPointWritten(point)
-            if waited, !partition.log.isRecoveryPointLowered { replicaManager.followerListener?.fetchAgain(partition) }
+            if waited, !partition.log.isRecoveryPointLowered { replicaManager.followerListener?.followerOffsetsChanged(partition) }
             do throws(LogError) {
-                try partition.log.unmarkCut()
-                try partition.log.unmarkCopy()
+                try partition.log.removeTruncationMarker()
+                try partition.log.removeCopyMarker()
             } catch {
                 partition.storageFailed(error)
             }
@@ -82,25 +82,25 @@ package final class LogMaintenance: LogOwner {
 
     /// Starts a round unless one of the same kind is in progress.
     package func begin(_ round: MaintenanceRound) {
-        if rounds.insert(round).inserted { goOn(round, with: replicaManager.partitionsInOrder[...]) }
+        if rounds.insert(round).inserted { continueRound(round, with: replicaManager.partitionsInOrder[...]) }
     }
 
     /// The longest time that a round may occupy the loop at once. Also the retry delay when the round is blocked.
-    private static let upkeepTurnMax = Duration.milliseconds(2)
+    private static let maintenanceTimeSlice = Duration.milliseconds(2)
     /// The limit on checkpoints in flight when descriptors are scarce. Each may open three files before it closes any.
     private static let checkpointsMaxWhenScarce = 4
 
-    private func goOn(_ round: MaintenanceRound, with waiting: ArraySlice<Partition>) {
+    private func continueRound(_ round: MaintenanceRound, with waiting: ArraySlice<Partition>) {
         var waiting = waiting
         let began = context.loop.clock
         while let partition = waiting.first, !context.isClosed {
-            guard context.loop.clock - began <= Self.upkeepTurnMax else {
+            guard context.loop.clock - began <= Self.maintenanceTimeSlice else {
                 let bound = LoopBound((self, waiting), on: context.loop)
-                return bound.post { maintenance, waiting in maintenance.goOn(round, with: waiting) }
+                return bound.post { maintenance, waiting in maintenance.continueRound(round, with: waiting) }
             }
             guard replicaManager.partitions[partition.key] !== partition || visit(partition, in: round) else {
-                context.loop.arm(at: context.loop.clock + Self.upkeepTurnMax) { [waiting] in
-                    self.goOn(round, with: waiting)
+                context.loop.scheduleTimer(at: context.loop.clock + Self.maintenanceTimeSlice) { [waiting] in
+                    self.continueRound(round, with: waiting)
                 }
                 return
             }
@@ -162,9 +162,9 @@ package final class LogMaintenance: LogOwner {
                 "partition": partition.name, "files": removal.count,
                 "logStart": partition.log.logStartOffset.rawValue,
             ])
-        partition.fetchWatches.noteChange()
+        partition.fetchWatches.recordChange()
         // Send the new log start offset to the leader, which uses it to choose preferred read replicas (KIP-392).
-        replicaManager.followerListener?.fetchAgain(partition)
+        replicaManager.followerListener?.followerOffsetsChanged(partition)
         remove(removal, of: partition)
     }
 
@@ -181,7 +181,7 @@ package final class LogMaintenance: LogOwner {
                 } catch {
                     guard error.kind == .noSpace || error.kind == .notFound else {
                         let failure = LogError.file(error)
-                        return me.post { $0.replicaManager.failed(directory, failure, name) }
+                        return me.post { $0.replicaManager.failDirectory(directory, failure, name) }
                     }
                     log.warn("segmentDeleteFailed", ["cause": error])
                 }
@@ -193,7 +193,7 @@ package final class LogMaintenance: LogOwner {
             return
         }
         run { () throws(FileError) in try removal.rename(on: fileSystem) }
-        context.loop.arm(at: context.loop.now + partition.settings.deleteDelay) {
+        context.loop.scheduleTimer(at: context.loop.now + partition.settings.deleteDelay) {
             run { () throws(FileError) in try removal.perform(on: fileSystem) }
         }
     }

@@ -7,7 +7,7 @@ internal import ServerCore
 extension Partition {
     /// Returns true if records for `follower` must wait because the leader quota is exceeded. In-sync replicas are
     /// exempt.
-    func isHeldBack(for follower: BrokerID) -> Bool {
+    func isOverReplicationQuota(for follower: BrokerID) -> Bool {
         guard isThrottled(for: follower) else { return false }
         return context.node.leaderQuota.isExceeded(
             at: context.loop.now, rate: context.brokerSettings.int("leader.replication.throttled.rate"))
@@ -28,7 +28,7 @@ extension Partition {
     }
 
     /// True if this follower must wait because the follower quota is exceeded.
-    var isHeldBack: Bool {
+    var isOverReplicationQuota: Bool {
         guard isThrottledFollower else { return false }
         return context.node.followerQuota.isExceeded(
             at: context.loop.now,

@@ -12,12 +12,12 @@ final class ReadBarrier {
     /// The longest delay. After it the read is served from the current high watermark.
     static let waitMax = Duration.seconds(2)
 
-    private let loop: any Loop
+    private let loop: any EventLoop
     private var pendingCount: Int
     private var read: (() -> Void)?
     fileprivate var timer: TimerID?
 
-    fileprivate init(loop: any Loop, partitionCount: Int, read: @escaping () -> Void) {
+    fileprivate init(loop: any EventLoop, partitionCount: Int, read: @escaping () -> Void) {
         self.loop = loop
         self.read = read
         pendingCount = partitionCount
@@ -26,7 +26,7 @@ final class ReadBarrier {
     fileprivate func partitionPassed() {
         pendingCount -= 1
         guard pendingCount == 0, let read = read.take() else { return }
-        if let timer = timer.take() { loop.disarm(timer) }
+        if let timer = timer.take() { loop.cancelTimer(timer) }
         // The partition that calls this may be in the middle of a state change.
         loop.atEndOfTurn(read)
     }
@@ -53,7 +53,7 @@ extension ReplicaManager {
         guard !lagging.isEmpty else { return read() }
         let barrier = ReadBarrier(loop: context.loop, partitionCount: lagging.count, read: read)
         for (partition, offset) in lagging { partition.readBarriers.append((offset, barrier)) }
-        barrier.timer = context.loop.arm(at: context.loop.now + ReadBarrier.waitMax) { [lagging] in
+        barrier.timer = context.loop.scheduleTimer(at: context.loop.now + ReadBarrier.waitMax) { [lagging] in
             for (partition, _) in lagging {
                 partition.readBarriers.removeAll { $0.barrier === barrier }
             }

@@ -18,7 +18,7 @@ package protocol FollowerListener: AnyObject {
     /// Called when the follower can acknowledge a higher offset.
     func followerAdvanced(_ partition: Partition)
     /// Called when the follower's log start or end offset differs from what it last sent to the leader.
-    func fetchAgain(_ partition: Partition)
+    func followerOffsetsChanged(_ partition: Partition)
     /// Called when a log directory has stalled.
     func directoryStalled(_ directory: DirectoryID)
 }
@@ -26,17 +26,17 @@ package protocol FollowerListener: AnyObject {
 /// Observes corruption in a shard's logs.
 package protocol CorruptionListener: AnyObject {
     /// Called when a read has found corrupt data in `range`.
-    func damageRead(in key: PartitionKey, _ range: Range<Offset>)
+    func reportCorruption(in key: PartitionKey, _ range: Range<Offset>)
     /// Called after the log's corrupt segments have been repaired or replaced.
-    func damageEnded(in key: PartitionKey)
+    func corruptionRepaired(in key: PartitionKey)
     /// Called after the whole log has been replaced.
     func logReplaced(_ key: PartitionKey)
 }
 
 /// Checks with the transaction coordinator that a partition is part of a producer's transaction (KIP-890).
 package protocol TransactionCoordinatorClient: AnyObject {
-    /// Adds the partition to the transaction, or only verifies it if `isQuestion` is true. `done` runs on this loop.
-    func enlist(_ request: EnlistRequest, isQuestion: Bool, _ done: @escaping (ErrorCode) -> Void)
+    /// Adds the partition to the transaction, or only verifies it if `verifyOnly` is true. `done` runs on this loop.
+    func enlist(_ request: AddPartitionsParams, verifyOnly: Bool, _ done: @escaping (ErrorCode) -> Void)
     /// Called when the leader rejects batches because their verification has failed.
     func verificationFailed()
 }
@@ -44,11 +44,11 @@ package protocol TransactionCoordinatorClient: AnyObject {
 /// A coordinator that stores its state in a partition, as that partition sees it.
 package protocol PartitionCoordinator: AnyObject {
     /// The error with which the coordinator rejects requests, or nil if it accepts them.
-    var refusal: ErrorCode? { get }
+    var rejection: ErrorCode? { get }
     /// Called after the partition's high watermark has advanced.
     func highWatermarkMoved()
     /// Called after a transaction marker has been appended. It is committed at `requiredOffset`.
-    func transactionEnded(_ end: TransactionEnd, requiredOffset: Offset)
+    func transactionEnded(_ end: TransactionMarkerWrite, requiredOffset: Offset)
 }
 
 /// A reader that keeps state for a partition while this broker leads it, such as a share partition.

@@ -4,7 +4,7 @@ internal import Ports
 package import Replication
 internal import ServerCore
 
-/// The behaviour of a leader that has lost both its lease and its followers (`LeaderIsolation`, decision 0066).
+/// The behaviour of a leader that has lost both its lease and its followers (`LeaderIsolationDetector`, decision 0066).
 extension ReplicaManager {
     /// Returns true if this broker leads the partition according to its own metadata, but has probably been replaced.
     package func isIsolatedLeader(of key: PartitionKey) -> Bool {
@@ -29,7 +29,7 @@ extension ReplicaManager {
     }
 
     /// Returns the error for a write that the broker must not append, or nil if it may.
-    func isolationError(for key: PartitionKey, acks: Acknowledgement) -> ProduceOutcome? {
+    func isolationError(for key: PartitionKey, acks: RequiredAcks) -> ProducePartitionResult? {
         guard !isolation.isEmpty else { return nil }
         // With acks=0 the client does not retry, so the records are better kept unless they will be truncated.
         guard acks == .none ? isIsolatedLeader(of: key) : cannotCommit(to: key) else { return nil }
@@ -41,7 +41,7 @@ extension ReplicaManager {
 
     /// Replaces OUT_OF_ORDER_SEQUENCE_NUMBER with a retriable error while the broker has no lease. The missing
     /// sequence numbers may have gone to a new leader, and the original error is fatal for some producers.
-    func maskingSequenceError(_ outcome: ProduceOutcome, of partition: Partition) -> ProduceOutcome
+    func maskingSequenceError(_ outcome: ProducePartitionResult, of partition: Partition) -> ProducePartitionResult
     {
         guard outcome.error == .outOfOrderSequenceNumber, partition.assigned.replicas.count > 1,
             !context.node.lease.isHeld(at: context.loop.clock)
@@ -53,7 +53,7 @@ extension ReplicaManager {
     }
 
     /// Applies a new status, and completes the delayed requests that can no longer succeed.
-    package func isolationChanged(to status: LeaderIsolation.Status) {
+    package func isolationChanged(to status: LeaderIsolationDetector.Status) {
         isolation = status
         guard !status.isEmpty else { return }
         for partition in partitionsInOrder where cannotCommit(to: partition.key) {

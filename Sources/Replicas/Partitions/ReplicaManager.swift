@@ -18,20 +18,20 @@ package final class ReplicaManager {
     package let storage: BrokerStorage
     /// The number of searches by timestamp that are waiting for a background thread.
     var backgroundSearches = 0
-    var appendAllowance = AppendAllowance()
+    var appendAllowance = AppendWorkBudget()
     /// The bytes of records that the current read may still copy into its response.
     var copyAllowance = ReplicaManager.copiedBytesMax
-    var newestBatches = NewestBatches()
+    var tailBatchCache = TailBatchCache()
     /// The partitions whose settings changed in the metadata update that is being applied.
     var partitionsWithNewSettings: [Partition] = []
-    package private(set) lazy var descriptors = DescriptorRelief(self)
+    package private(set) lazy var descriptors = FileDescriptorLimiter(self)
     /// The followers that have stopped fetching while this broker has no lease.
-    package var isolation = LeaderIsolation.Status()
+    package var isolation = LeaderIsolationDetector.Status()
     package let topicSettings: TopicSettingsCache
     package private(set) lazy var placement = ReplicaPlacement(self)
     package private(set) lazy var maintenance = LogMaintenance(self)
     /// The transactional batches that are waiting for their coordinator.
-    package private(set) lazy var enlistments = Enlistments(self)
+    package private(set) lazy var enlistments = TransactionVerifier(self)
     /// The replica managers of all shards by index, this one included. Set before the loops serve.
     package var peers: [LoopBound<ReplicaManager>] = []
 
@@ -48,7 +48,7 @@ package final class ReplicaManager {
     }
 
     /// Returns the error for a partition that this shard does not host: it is unknown, offline or on another broker.
-    package func absence(of key: PartitionKey) -> FetchAnswer {
+    package func missingPartitionResult(of key: PartitionKey) -> FetchPartitionResult {
         guard let topic = context.image.topic(key.topicID), let state = topic.partition(key.partition)
         else {
             return .failure(.unknownTopicOrPartition)
@@ -68,7 +68,7 @@ package final class ReplicaManager {
         context.image.isEligible(broker, epoch: epoch)
     }
 
-    /// Sends an ISR change to the controller. The result is delivered to `proposalAnswered`.
+    /// Sends an ISR change to the controller. The result is delivered to `handleAlterPartitionOutcome`.
     func propose(_ change: ISRChange, for partition: Partition) {
         context.metrics.isrChangeProposed(
             isShrink: change.members.count < partition.assigned.inSyncReplicas.count)
@@ -84,9 +84,9 @@ package final class ReplicaManager {
     }
 
     /// Handles the controller's response to an ISR change.
-    package func proposalAnswered(_ proposal: ISRProposal, _ verdict: ISRVerdict) {
+    package func handleAlterPartitionOutcome(_ proposal: ISRProposal, _ outcome: AlterPartitionOutcome) {
         guard let partition = partitions[proposal.key] else { return }
-        switch verdict {
+        switch outcome {
         case .state(let state):
             // A completed reassignment may have started a new leader epoch. That change is applied from the metadata.
             guard state.leader == context.nodeID, partition.leader?.leaderEpoch == state.leaderEpoch else {
@@ -94,15 +94,15 @@ package final class ReplicaManager {
             }
             // The response has no replica list, but an ISR change does not modify that list.
             partition.apply(
-                state.with(replicas: partition.assigned.replicas), isAnswer: true)
+                state.with(replicas: partition.assigned.replicas), isFromResponse: true)
             // An unchanged partition epoch means that the controller made no change.
             if state.partitionEpoch == proposal.change.partitionEpoch {
                 partition.leader?.changeFailed(proposal.change)
             }
-        case .notMade:
+        case .rejected:
             partition.leader?.changeFailed(proposal.change)
-            partition.handover?.end()
-        case .overtaken, .again:
+            partition.leadershipTransfer?.end()
+        case .superseded, .retriable:
             break
         }
     }
@@ -112,10 +112,10 @@ package final class ReplicaManager {
     /// Marks the partition's directory as full if it ran out of space, and as failed after any other error.
     func storageFailed(_ error: LogError, in partition: Partition) {
         guard error.isNoSpace else {
-            failed(partition.directory, error, partition.name)
+            failDirectory(partition.directory, error, partition.name)
             return
         }
-        guard partition.directory.noteFull() else { return }
+        guard partition.directory.markFull() else { return }
         context.node.log.error(
             "diskFull",
             ["directory": partition.directory.path, "partition": partition.name, "cause": error])
@@ -123,7 +123,7 @@ package final class ReplicaManager {
 
     /// Fails a log directory. Its replicas go offline on all loops, and the next heartbeat reports it to the
     /// controller.
-    func failed(_ directory: LogDirectoryHandle, _ error: LogError, _ name: TopicPartition) {
+    func failDirectory(_ directory: LogDirectoryHandle, _ error: LogError, _ name: TopicPartition) {
         guard directory.fail() else { return }
         let id = directory.id
         context.node.log.error(
@@ -135,7 +135,7 @@ package final class ReplicaManager {
 
     /// Takes the replicas of a failed directory offline.
     func goOffline(_ directory: DirectoryID) {
-        for partition in partitionsInOrder + placement.twins {
+        for partition in partitionsInOrder + placement.duplicateLogs {
             if partition.directory.id == directory {
                 partition.goOffline()
             } else if partition.future?.directory.id == directory {
@@ -173,7 +173,7 @@ package final class ReplicaManager {
     package func brokerChanged(_ id: BrokerID) {
         for partition in partitionsInOrder {
             partition.finishDeletions()
-            if partition.assigned.replicas.contains(id) { partition.lookAgainAtHoles() }
+            if partition.assigned.replicas.contains(id) { partition.retryUnrepairedRanges() }
         }
     }
 }

@@ -15,15 +15,15 @@ internal import Telemetry
 extension ReplicaPlacement {
     /// Chooses one log for each replica and keeps the others as stray logs. Returns false and shuts the node down if
     /// only an operator can decide.
-    package func chooseAmongTwins() -> Bool {
-        guard !twins.isEmpty else { return true }
-        var undecided = Dictionary(grouping: twins, by: \.key)
-        defer { twins.removeAll { undecided[$0.key] == nil } }
-        for key in twins.map(\.key) {
+    package func resolveDuplicateLogs() -> Bool {
+        guard !duplicateLogs.isEmpty else { return true }
+        var undecided = Dictionary(grouping: duplicateLogs, by: \.key)
+        defer { duplicateLogs.removeAll { undecided[$0.key] == nil } }
+        for key in duplicateLogs.map(\.key) {
             guard let logs = undecided[key] else { continue }
-            guard let chosen = choice(among: logs, by: context.image.partition(key)) else {
-                let fault = LogLoading.fault(
-                    ofTwins: logs[0].name, at: logs.map { $0.directory.path(of: $0.name) })
+            guard let chosen = chooseLog(among: logs, by: context.image.partition(key)) else {
+                let fault = StartupLogLoader.fault(
+                    ofDuplicates: logs[0].name, at: logs.map { $0.directory.path(of: $0.name) })
                 context.controlPlane?.run { $0.fail(fault) }
                 return false
             }
@@ -34,24 +34,24 @@ extension ReplicaPlacement {
         return true
     }
 
-    private func choice(among logs: [Partition], by state: PartitionImage?) -> Partition? {
+    private func chooseLog(among logs: [Partition], by state: PartitionImage?) -> Partition? {
         // A single candidate means that the other log of this name belongs to a different topic ID.
         guard logs.count > 1 else { return logs.first }
-        let told = state?.directory(on: context.nodeID)
-        if let named = logs.first(where: { $0.directory.id == told }) { return named }
+        let assignedDirectory = state?.directory(on: context.nodeID)
+        if let named = logs.first(where: { $0.directory.id == assignedDirectory }) { return named }
         // The process exited before the controller recorded the directory. If the partition does not depend on this
         // replica, any log is safe, because it will be truncated to match the leader.
-        guard state?.counts(on: context.nodeID) != true else { return nil }
+        guard state?.reliesOnData(of: context.nodeID) != true else { return nil }
         return logs.max { $0.log.logEndOffset < $1.log.logEndOffset }
     }
 
     /// Returns true if a log found at startup must stay inactive. That is the case if the metadata places the replica
     /// in another, offline directory and the partition depends on the replica. This log may be a stale duplicate and
     /// must not become leader.
-    func waitsForTwin(_ partition: Partition, _ state: PartitionImage) -> Bool {
-        guard partition.isUnconfirmed, state.counts(on: context.nodeID),
-            let told = state.directory(on: context.nodeID), told != partition.directory.id,
-            let offline = replicaManager.storage.directories.first(where: { $0.id == told && $0.isOffline })
+    func waitsForOfflineDuplicate(_ partition: Partition, _ state: PartitionImage) -> Bool {
+        guard partition.isUnconfirmed, state.reliesOnData(of: context.nodeID),
+            let assignedDirectory = state.directory(on: context.nodeID), assignedDirectory != partition.directory.id,
+            let offline = replicaManager.storage.directories.first(where: { $0.id == assignedDirectory && $0.isOffline })
         else { return false }
         context.node.log.write(
             .warn, "replicaWaitsForDirectory", peer: partition.name.description,

@@ -12,7 +12,7 @@ package final class ReplicaPlacement: LogReceiver {
     unowned let replicaManager: ReplicaManager
     let context: ShardContext
     /// Logs whose name was found in several directories at startup. They stay here until the metadata is known.
-    var twins: [Partition] = []
+    var duplicateLogs: [Partition] = []
     /// True if the next image is a full reload (at startup or from a snapshot), so unassigned replicas must be removed.
     package var mustReconcile = true
     /// Replicas waiting to be opened because a deleted topic of the same name still occupies their path.
@@ -25,7 +25,7 @@ package final class ReplicaPlacement: LogReceiver {
     /// The locations of unreadable logs. They are deleted with their topics, so that the topic names can be reused.
     var unreadable: [PartitionKey: (name: TopicPartition, directory: LogDirectoryHandle)] = [:]
     /// Markers of moves between log directories that the controller has not recorded yet.
-    var moveMarks: [MoveMark] = []
+    var moveMarkers: [ReplicaMoveMarker] = []
 
     init(_ replicaManager: ReplicaManager) {
         self.replicaManager = replicaManager
@@ -44,16 +44,16 @@ package final class ReplicaPlacement: LogReceiver {
         }
         for (key, _) in unreadable.sorted(by: { $0.value.name < $1.value.name })
         where context.image.partition(key)?.replicas.contains(context.nodeID) != true {
-            forgetUnplaceable(key, isStray: context.image.partition(key) == nil)
+            removeUnplaceable(key, isStray: context.image.partition(key) == nil)
         }
-        for mark in moveMarks where context.image.partition(mark.key)?.replicas.contains(context.nodeID) != true {
-            forgetMoves(of: mark.key)
+        for mark in moveMarkers where context.image.partition(mark.key)?.replicas.contains(context.nodeID) != true {
+            removeMoveMarkers(of: mark.key)
         }
     }
 
-    package func apply(_ change: MetadataDelta.PartitionChange) {
+    package func apply(_ change: MetadataDelta.ChangedPartition) {
         guard change.after.replicas.contains(context.nodeID) else {
-            forgetUnplaceable(change.key)
+            removeUnplaceable(change.key)
             if let partition = replicaManager.partitions.removeValue(forKey: change.key) { discard(partition) }
             return
         }
@@ -63,30 +63,30 @@ package final class ReplicaPlacement: LogReceiver {
     private func apply(_ state: PartitionImage, to key: PartitionKey, of topic: Identifier) {
         guard let partition = replicaManager.partitions[key] ?? open(state, key, of: topic) else { return }
         replicaManager.partitions[key] = partition
-        guard !waitsForTwin(partition, state) else { return }
-        partition.apply(AssignedState(state))
-        tellDirectory(of: partition)
+        guard !waitsForOfflineDuplicate(partition, state) else { return }
+        partition.apply(ReplicaAssignmentState(state))
+        reportDirectory(of: partition)
     }
 
     /// Reports the replica's log directory to the controller if the metadata has a different directory or none. The
     /// controller needs it to move leadership away from a failed directory (KIP-858).
-    func tellDirectory(of partition: Partition) {
+    func reportDirectory(of partition: Partition) {
         let directory = partition.directory
         guard context.image.metadataVersion.hasDirectories, !directory.isOffline, !partition.isUnconfirmed,
             let state = context.image.partition(partition.key)
         else { return }
         guard state.directory(on: context.nodeID) != directory.id else {
-            return forgetMoves(of: partition.key)
+            return removeMoveMarkers(of: partition.key)
         }
         let (key, id) = (partition.key, directory.id)
         context.controlPlane?.run { $0.assign(key, to: id) }
     }
 
     /// Deletes a replica's move markers once the controller has recorded its directory or the replica has been removed.
-    private func forgetMoves(of key: PartitionKey) {
-        guard !moveMarks.isEmpty else { return }
-        for mark in moveMarks where mark.key == key {
-            replicaManager.storage.directory(at: mark.left)?.background.perform { [node = context.node] in
+    private func removeMoveMarkers(of key: PartitionKey) {
+        guard !moveMarkers.isEmpty else { return }
+        for mark in moveMarkers where mark.key == key {
+            replicaManager.storage.directory(at: mark.sourcePath)?.background.perform { [node = context.node] in
                 do throws(FileError) {
                     try mark.remove(on: node.world.fileSystem)
                 } catch {
@@ -94,38 +94,38 @@ package final class ReplicaPlacement: LogReceiver {
                 }
             }
         }
-        moveMarks.removeAll { $0.key == key }
+        moveMarkers.removeAll { $0.key == key }
     }
 
     /// Whether the log was moved into a directory that is offline.
-    private func isOutOfReach(_ key: PartitionKey) -> Bool {
-        moveMarks.contains { $0.key == key && replicaManager.storage.directory($0.target) == nil }
+    private func isInOfflineDirectory(_ key: PartitionKey) -> Bool {
+        moveMarkers.contains { $0.key == key && replicaManager.storage.directory($0.target) == nil }
     }
 
     /// Chooses the log directory for a new replica and adds the replica to that directory's count. Returns nil if the
     /// replica belongs in a directory that is unavailable.
-    private func home(of key: PartitionKey, in topic: Identifier, _ state: PartitionImage)
+    private func chooseDirectory(of key: PartitionKey, in topic: Identifier, _ state: PartitionImage)
         -> LogDirectoryHandle?
     {
-        let told = state.directory(on: context.nodeID) ?? .unassigned
-        if told != .lost, isOutOfReach(key) {
+        let assignedDirectory = state.directory(on: context.nodeID) ?? .unassigned
+        if assignedDirectory != .lost, isInOfflineDirectory(key) {
             context.controlPlane?.run { $0.assign(key, to: .lost) }
             return nil
         }
-        guard told.isUnknown else {
-            guard let directory = replicaManager.storage.directory(told) else { return nil }
-            replicaManager.storage.took(directory)
+        guard assignedDirectory.isUnknown else {
+            guard let directory = replicaManager.storage.directory(assignedDirectory) else { return nil }
+            replicaManager.storage.addReplica(directory)
             return directory
         }
-        guard !replicaManager.storage.hasOffline || told != .lost && !isFirstImage, !unplaceable.contains(key)
+        guard !replicaManager.storage.hasOffline || assignedDirectory != .lost && !isFirstImage, !unplaceable.contains(key)
         else {
             // The log may be in the offline directory, so it must not be replaced with an empty one.
             unplaceable.insert(key)
-            if told != .lost { context.controlPlane?.run { $0.assign(key, to: .lost) } }
+            if assignedDirectory != .lost { context.controlPlane?.run { $0.assign(key, to: .lost) } }
             return nil
         }
         // The last in-sync replica waits for its lost log instead of starting empty.
-        guard told != .lost || !state.isr.contains(context.nodeID) else { return nil }
+        guard assignedDirectory != .lost || !state.isr.contains(context.nodeID) else { return nil }
         return replicaManager.storage.place(TopicPartition(topic, key.partition))
     }
 
@@ -133,19 +133,19 @@ package final class ReplicaPlacement: LogReceiver {
     private func open(_ state: PartitionImage, _ key: PartitionKey, of topic: Identifier)
         -> Partition?
     {
-        guard let directory = home(of: key, in: topic, state) else { return nil }
+        guard let directory = chooseDirectory(of: key, in: topic, state) else { return nil }
         var isOpen = false
-        defer { if !isOpen { replicaManager.storage.released(directory) } }
+        defer { if !isOpen { replicaManager.storage.removeReplica(directory) } }
         let name = TopicPartition(topic, key.partition)
         let settings = replicaManager.topicSettings.settings(of: topic)
         do throws(LogError) {
             let log = try PartitionLog.open(
                 name, topicID: key.topicID, in: directory.path(of: name),
                 configuration: settings.log, on: context.node.world.fileSystem, now: context.loop.wallTime)
-            if directory.mayInherit(name) {
+            if directory.hasStaleCheckpoints(name) {
                 // Block appends until the checkpoint files no longer have entries for an earlier partition of the same
                 // name.
-                log.recoveryPointUnknown()
+                log.markRecoveryPointUnknown()
                 context.controlPlane?.run { $0.requestCheckpoints() }
             }
             isOpen = true
@@ -166,20 +166,20 @@ package final class ReplicaPlacement: LogReceiver {
             // The directory of a deleted topic of the same name was renamed while this loop was opening it.
             openLater(key)
         } catch  where error.isNoSpace {
-            directory.noteFull()
+            directory.markFull()
             openLater(key)
         } catch {
             context.node.log.error("replicaOpenFailed", ["partition": name, "cause": error])
-            replicaManager.failed(directory, error, name)
+            replicaManager.failDirectory(directory, error, name)
         }
         return nil
     }
 
-    private static let openingPause = Duration.milliseconds(20)
+    private static let openRetryBackoff = Duration.milliseconds(20)
 
     private func openLater(_ key: PartitionKey) {
         if unopened.isEmpty {
-            context.loop.arm(at: context.loop.now + Self.openingPause) { self.openWaiting() }
+            context.loop.scheduleTimer(at: context.loop.now + Self.openRetryBackoff) { self.openWaiting() }
         }
         unopened.append(key)
     }
@@ -197,7 +197,7 @@ package final class ReplicaPlacement: LogReceiver {
     }
 
     /// Adds a log that was found on disk at startup.
-    package func adopt(_ found: FoundLog) {
+    package func adopt(_ found: LoadedLog) {
         guard !context.isClosed else { return }
         let name = found.log.partition
         guard !found.isFuture else {
@@ -210,17 +210,17 @@ package final class ReplicaPlacement: LogReceiver {
         }
         // The log was opened before the topic's configuration was known.
         found.log.configuration = replicaManager.topicSettings.settings(of: name.topic).log
-        replicaManager.storage.took(found.directory)
+        replicaManager.storage.addReplica(found.directory)
         let partition = Partition(
             key: found.key, name: name, log: found.log, directory: found.directory,
             settings: replicaManager.topicSettings.settings(of: name.topic), highWatermark: found.highWatermark, replicaManager: replicaManager)
-        if found.isTwin { twins.append(partition) } else { replicaManager.partitions[found.key] = partition }
+        if found.isDuplicate { duplicateLogs.append(partition) } else { replicaManager.partitions[found.key] = partition }
     }
 
     package func remove(_ topic: TopicImage) {
         topic.forEachPartition { number, _ in
             let key = PartitionKey(topic.id, number)
-            forgetUnplaceable(key)
+            removeUnplaceable(key)
             if let partition = replicaManager.partitions.removeValue(forKey: key) { discard(partition) }
         }
     }
@@ -233,10 +233,10 @@ package final class ReplicaPlacement: LogReceiver {
     func discard(_ partition: Partition, isStray: Bool = false) {
         partition.retire()
         // Keep the move markers if a duplicate log of this replica stays in use.
-        if replicaManager.partitions[partition.key] == nil { forgetMoves(of: partition.key) }
-        replicaManager.storage.released(partition.directory)
+        if replicaManager.partitions[partition.key] == nil { removeMoveMarkers(of: partition.key) }
+        replicaManager.storage.removeReplica(partition.directory)
         if partition.log.isOnDisk {
-            partition.directory.checkpointsOutlive(partition.name)
+            partition.directory.markCheckpointsStale(partition.name)
             context.controlPlane?.run { $0.requestCheckpoints() }
         }
         guard isStray else {
@@ -265,11 +265,11 @@ package final class ReplicaPlacement: LogReceiver {
 
     /// Removes a replica that has no usable log directory. An unreadable log of that replica is handled as in
     /// `discard`.
-    private func forgetUnplaceable(_ key: PartitionKey, isStray: Bool = false) {
+    private func removeUnplaceable(_ key: PartitionKey, isStray: Bool = false) {
         unplaceable.remove(key)
         guard let (name, directory) = unreadable.removeValue(forKey: key), !directory.isOffline
         else { return }
-        directory.checkpointsOutlive(name)
+        directory.markCheckpointsStale(name)
         context.controlPlane?.run { $0.requestCheckpoints() }
         let (path, fileSystem) = (directory.path(of: name), context.node.world.fileSystem)
         if isStray {
@@ -306,7 +306,7 @@ package final class ReplicaPlacement: LogReceiver {
     ) {
         guard let path = rename(name, in: directory, renaming) else { return }
         let round = directory.round
-        context.loop.arm(at: context.loop.now + delay) { self.removeDeleted([path], in: directory, since: round) }
+        context.loop.scheduleTimer(at: context.loop.now + delay) { self.removeDeleted([path], in: directory, since: round) }
     }
 
     /// Renames a log and schedules a sync of its parent directory. Returns the new path, or nil if the log has no files
@@ -318,7 +318,7 @@ package final class ReplicaPlacement: LogReceiver {
         do throws(LogError) {
             let path = try renaming(UUID.random { context.node.world.entropy.next() })
             guard path != nil else { return nil }
-            directory.syncNamesSoon(on: context.node.world.fileSystem) { [log = context.node.log] error in
+            directory.scheduleDirectorySync(on: context.node.world.fileSystem) { [log = context.node.log] error in
                 log.error("directorySyncFailed", ["path": directory.path, "cause": error])
             }
             return path
@@ -328,9 +328,9 @@ package final class ReplicaPlacement: LogReceiver {
         }
     }
 
-    private static let removalPause = Duration.seconds(1)
+    private static let removalRetryBackoff = Duration.seconds(1)
 
-    /// Deletes the files of removed logs once the checkpoint files no longer list them. At startup, `LogLoading` treats
+    /// Deletes the files of removed logs once the checkpoint files no longer list them. At startup, `StartupLogLoader` treats
     /// a checkpoint entry without files as a lost log. On a full disk the files are deleted first, because the
     /// checkpoints need the space.
     ///
@@ -338,9 +338,9 @@ package final class ReplicaPlacement: LogReceiver {
     package func removeDeleted(_ paths: [String], in directory: LogDirectoryHandle, since round: Int) {
         // Files left in a failed directory are deleted after the next startup.
         guard !paths.isEmpty, !directory.isOffline else { return }
-        guard directory.areRowsGone(since: round) || directory.isFull else {
+        guard directory.areStaleEntriesRemoved(since: round) || directory.isFull else {
             context.controlPlane?.run { $0.requestCheckpoints() }
-            context.loop.arm(at: context.loop.now + Self.removalPause) {
+            context.loop.scheduleTimer(at: context.loop.now + Self.removalRetryBackoff) {
                 self.removeDeleted(paths, in: directory, since: round)
             }
             return
@@ -358,7 +358,7 @@ package final class ReplicaPlacement: LogReceiver {
     }
 
     /// Records the marker of a move that was found on disk at startup.
-    package func adopt(_ mark: MoveMark) { moveMarks.append(mark) }
+    package func adopt(_ mark: ReplicaMoveMarker) { moveMarkers.append(mark) }
 
     /// Records a log that could not be opened at startup, so that no empty log replaces it.
     package func markUnreadable(_ key: PartitionKey, name: TopicPartition, in directory: LogDirectoryHandle)
@@ -375,7 +375,7 @@ extension DirectoryID {
     }
 }
 
-extension AssignedState {
+extension ReplicaAssignmentState {
     /// Creates the state from a partition's metadata image.
     init(_ partition: PartitionImage) {
         self.init(

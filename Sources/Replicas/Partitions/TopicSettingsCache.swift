@@ -9,22 +9,22 @@ package final class TopicSettingsCache {
     /// Cached settings of topics that have overrides, by topic name.
     private var settingsByTopic: [Identifier: TopicSettings] = [:]
     /// Cached settings shared by all topics without overrides. Nil until first used.
-    private var usualSettings: TopicSettings?
+    private var defaultTopicSettings: TopicSettings?
 
     init(context: ShardContext) { self.context = context }
 
     func settings(of topic: Identifier) -> TopicSettings {
         if let known = settingsByTopic[topic] { return known }
         let overrides = context.image.config(of: ConfigResource(.topic, topic))
-        if overrides.isEmpty, let usualSettings { return usualSettings }
+        if overrides.isEmpty, let defaultTopicSettings { return defaultTopicSettings }
         var texts: [String: String] = [:]
         for (name, value) in overrides { texts[name] = value }
-        let made = TopicSettings(
+        let topicSettings = TopicSettings(
             TopicConfiguration(overrides: texts, broker: context.brokerSettings),
             producerExpiration: context.brokerSettings.duration("producer.id.expiration.ms"))
         // Topics without overrides share one value. There may be thousands, and building one takes hundreds of lookups.
-        if overrides.isEmpty { usualSettings = made } else { settingsByTopic[topic] = made }
-        return made
+        if overrides.isEmpty { defaultTopicSettings = topicSettings } else { settingsByTopic[topic] = topicSettings }
+        return topicSettings
     }
 
     /// Discards the cached settings of a topic whose configs have changed or that was deleted.
@@ -33,6 +33,6 @@ package final class TopicSettingsCache {
     /// Discards all cached settings after the broker configuration has changed.
     package func invalidateAll() {
         settingsByTopic = [:]
-        usualSettings = nil
+        defaultTopicSettings = nil
     }
 }

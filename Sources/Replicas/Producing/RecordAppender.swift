@@ -7,9 +7,9 @@ package import ServerCore
 package final class RecordAppender {
     let replicaManager: ReplicaManager
     package let context: ShardContext
-    var largeBatches = LargeBatches()
+    var validationQueue = OffloadedValidationQueue()
     /// The producers whose last batch failed with a retriable error.
-    var passingRefusals = PassingRefusals()
+    var retriableErrors = RetriableErrorTracker()
     /// The appenders of all shards by index, this one included. Set before the loops serve.
     package var peers: [LoopBound<RecordAppender>] = []
 
@@ -19,42 +19,42 @@ package final class RecordAppender {
     }
 
     /// Appends the parts of a Produce request that belong to this shard.
-    func produce(_ batch: ProduceBatch) {
-        var outcomes: [(Int, ProduceOutcome)] = []
-        var waiters: [ProduceWaiter] = []
+    func produce(_ batch: ShardProduceRequest) {
+        var outcomes: [(Int, ProducePartitionResult)] = []
+        var waiters: [DelayedProduce] = []
         var waiting: [Partition] = []
         for part in batch.parts {
             guard let partition = replicaManager.partitions[part.key] else {
-                outcomes.append((part.index, answer(missing(part.key), to: part)))
+                outcomes.append((part.index, rejectionOutcome(missingPartitionOutcome(part.key), to: part)))
                 continue
             }
             if defers(part, of: batch) { continue }
             if let error = replicaManager.isolationError(for: part.key, acks: batch.acknowledgement) {
                 context.metrics.produceFailed(topic: partition.name.topic)
-                outcomes.append((part.index, answer(error, to: part)))
+                outcomes.append((part.index, rejectionOutcome(error, to: part)))
                 continue
             }
-            if part.wish != nil, !part.isEnlisted, holds(part, of: batch, for: partition) {
+            if part.verification != nil, !part.isVerified, holdsForVerification(part, of: batch, for: partition) {
                 continue
             }
             switch partition.append(
                 part, acknowledgement: batch.acknowledgement, version: batch.version)
             {
-            case .refused(let outcome):
+            case .rejected(let outcome):
                 context.metrics.produceFailed(topic: partition.name.topic)
                 let error = replicaManager.maskingSequenceError(outcome, of: partition)
-                outcomes.append((part.index, answer(error, to: part)))
-            case .isLarge: checkElsewhere(part, of: batch, for: partition)
+                outcomes.append((part.index, rejectionOutcome(error, to: part)))
+            case .needsBackgroundValidation: validateOffLoop(part, of: batch, for: partition)
             case .appended(let outcome, let required):
-                noteTaken(part)
+                recordAppended(part)
                 if batch.acknowledgement != .all {
                     partition.uncommittedAckEnd = max(partition.uncommittedAckEnd, required)
                 }
-                guard partition.highWatermark < required, !suffices(batch.acknowledgement) else {
+                guard partition.highWatermark < required, !isLocalAppendSufficient(batch.acknowledgement) else {
                     outcomes.append((part.index, outcome))
                     continue
                 }
-                let waiter = ProduceWaiter(
+                let waiter = DelayedProduce(
                     requiredOffset: required, index: part.index, operation: batch.operation,
                     outcome: outcome)
                 partition.wait(waiter)
@@ -71,13 +71,13 @@ package final class RecordAppender {
         }
         if !outcomes.isEmpty {
             let done = outcomes
-            batch.operation.runGathered { $0.finished(done) }
+            batch.operation.runCoalesced { $0.finished(done) }
         }
     }
 
     /// Returns true if the leader's local append is enough to acknowledge the records. `acks=1` also requires the
     /// lease. A leader without one may have been replaced, and only committed records are sure to survive that.
-    private func suffices(_ acknowledgement: Acknowledgement) -> Bool {
+    private func isLocalAppendSufficient(_ acknowledgement: RequiredAcks) -> Bool {
         switch acknowledgement {
         case .none: true
         // Read the clock again, because the write may have taken a long time.
@@ -87,7 +87,7 @@ package final class RecordAppender {
     }
 
     /// Delays `acks=1` responses until the lease is renewed or the records are committed.
-    private func waitForLease(_ waiters: [ProduceWaiter], of partitions: [Partition]) {
+    private func waitForLease(_ waiters: [DelayedProduce], of partitions: [Partition]) {
         context.whenLeased(unless: { waiters.allSatisfy(\.isDone) }) { isLeased in
             for waiter in waiters { waiter.finish(failure: isLeased ? nil : .notLeaderOrFollower) }
             for partition in partitions { partition.dropExpiredWaiters() }
@@ -95,9 +95,9 @@ package final class RecordAppender {
     }
 
     private func expire(
-        _ waiters: [ProduceWaiter], of partitions: [Partition], at deadline: Instant
+        _ waiters: [DelayedProduce], of partitions: [Partition], at deadline: Instant
     ) {
-        let timer = context.loop.arm(at: deadline) { [metrics = context.metrics] in
+        let timer = context.loop.scheduleTimer(at: deadline) { [metrics = context.metrics] in
             for waiter in waiters where !waiter.isDone {
                 metrics.produceExpired()
                 waiter.finish(failure: .requestTimedOut)
@@ -109,16 +109,16 @@ package final class RecordAppender {
         for waiter in waiters {
             waiter.finished = { [loop = context.loop] in
                 open -= 1
-                if open == 0 { loop.disarm(timer) }
+                if open == 0 { loop.cancelTimer(timer) }
             }
         }
     }
 
-    private func missing(_ key: PartitionKey) -> ProduceOutcome {
-        let answer = replicaManager.absence(of: key)
+    private func missingPartitionOutcome(_ key: PartitionKey) -> ProducePartitionResult {
+        let result = replicaManager.missingPartitionResult(of: key)
         if let topic = context.image.topic(key.topicID) { context.metrics.produceFailed(topic: topic.name) }
-        var outcome = ProduceOutcome.failure(answer.error)
-        outcome.currentLeader = answer.currentLeader
+        var outcome = ProducePartitionResult.failure(result.error)
+        outcome.currentLeader = result.currentLeader
         return outcome
     }
 }
@@ -126,21 +126,21 @@ package final class RecordAppender {
 extension RecordAppender {
     /// The record weight that one thread validates and writes in about half a millisecond. Up to this weight, other
     /// threads are not woken if this loop is otherwise idle, because waking them would cost up to 10% more.
-    private static let soonWritten = 1 << 20
+    private static let smallRequestWeightMax = 1 << 20
 
     /// Hands the parts of a request to the loops that own their partitions.
     package func produce(
-        _ parts: [ProducePart], _ acknowledgement: Acknowledgement, version: Int16,
+        _ parts: [PartitionProduceRequest], _ acknowledgement: RequiredAcks, version: Int16,
         deadline: Instant, for operation: ProduceOperation
     ) {
         let bound = LoopBound(operation, on: context.loop)
-        let isSoonWritten = parts.reduce(0) { $0 + $1.weight } <= Self.soonWritten
+        let isSmallRequest = parts.reduce(0) { $0 + $1.weight } <= Self.smallRequestWeightMax
         for (owner, parts) in context.node.byShard(parts, \.key) {
-            let batch = ProduceBatch(
+            let batch = ShardProduceRequest(
                 parts: parts, acknowledgement: acknowledgement, version: version,
                 deadline: deadline, operation: bound)
-            if isSoonWritten {
-                peers[owner].runGathered { $0.produce(batch) }
+            if isSmallRequest {
+                peers[owner].runCoalesced { $0.produce(batch) }
             } else {
                 peers[owner].run { $0.produce(batch) }
             }

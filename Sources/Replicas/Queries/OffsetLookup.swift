@@ -9,7 +9,7 @@ internal import Synchronization
 /// Looks up an offset in a local replica, by timestamp or by one of the special positions of ListOffsets.
 package enum OffsetLookup {
     /// The negative timestamp values that select a special offset.
-    package enum Position {
+    package enum SpecialTimestamp {
         package static let latest: Int64 = -1
         static let earliest: Int64 = -2
         static let maxTimestamp: Int64 = -3
@@ -30,11 +30,11 @@ package enum OffsetLookup {
         }
     }
 
-    package struct Question: Sendable {
+    package struct PartitionLookup: Sendable {
         package let index: Int32
         package let timestamp: Int64
         package let currentLeaderEpoch: LeaderEpoch
-        package let reader: FetchReader
+        package let reader: FetchClient
         package let version: Int16
         /// Whether the request names this partition more than once, which Kafka rejects.
         package var isDuplicate = false
@@ -42,7 +42,7 @@ package enum OffsetLookup {
         var searchStart = Offset.zero
 
         package init(
-            index: Int32, timestamp: Int64, currentLeaderEpoch: LeaderEpoch, reader: FetchReader,
+            index: Int32, timestamp: Int64, currentLeaderEpoch: LeaderEpoch, reader: FetchClient,
             version: Int16
         ) {
             self.index = index
@@ -56,7 +56,7 @@ package enum OffsetLookup {
     /// The number of large batches that one loop may have waiting for a search on a background thread.
     static let backgroundSearchesMax = 64
 
-    package struct Answer: Sendable {
+    package struct PartitionLookupResult: Sendable {
         package let index: Int32
         package var error = ErrorCode.none
         package var timestamp: Int64 = -1
@@ -77,15 +77,15 @@ package enum OffsetLookup {
 
     /// Replies for a partition of this loop. A batch that is too large to decompress on the loop is searched on the
     /// background thread of its log directory.
-    package static func answer(
-        _ replicaManager: ReplicaManager, _ key: PartitionKey, _ question: Question,
-        reply: @escaping (Answer) -> Void
+    package static func resolve(
+        _ replicaManager: ReplicaManager, _ key: PartitionKey, _ lookup: PartitionLookup,
+        reply: @escaping (PartitionLookupResult) -> Void
     ) {
         var large: BatchTimestampSearch?
-        let answer = answer(replicaManager, key, question, large: &large)
-        guard let large, let partition = replicaManager.partitions[key] else { return reply(answer) }
+        let lookupResult = resolve(replicaManager, key, lookup, large: &large)
+        guard let large, let partition = replicaManager.partitions[key] else { return reply(lookupResult) }
         guard replicaManager.backgroundSearches < backgroundSearchesMax else {
-            return reply(Answer(index: question.index, error: .leaderNotAvailable))
+            return reply(PartitionLookupResult(index: lookup.index, error: .leaderNotAvailable))
         }
         replicaManager.backgroundSearches += 1
         let (node, epoch) = (replicaManager.context.node, partition.assigned.leaderEpoch)
@@ -97,19 +97,19 @@ package enum OffsetLookup {
             resume.post { state in
                 let (replicaManager, reply) = state
                 replicaManager.backgroundSearches -= 1
-                var answer = Answer(index: question.index)
+                var lookupResult = PartitionLookupResult(index: lookup.index)
                 // The log may have been truncated since the batch was read.
                 guard let partition = replicaManager.partitions[key], partition.assigned.leaderEpoch == epoch
-                else { return reply(Answer(index: question.index, error: .notLeaderOrFollower)) }
+                else { return reply(PartitionLookupResult(index: lookup.index, error: .notLeaderOrFollower)) }
                 switch result {
-                case .failure(let error): answer.error = partition.errorCode(reading: error)
-                case .success(let found?): tell(found, of: partition, question, &answer)
+                case .failure(let error): lookupResult.error = partition.errorCode(reading: error)
+                case .success(let found?): setResult(found, of: partition, lookup, &lookupResult)
                 case .success(nil):
-                    var next = question
+                    var next = lookup
                     next.searchStart = large.nextOffset
-                    return Self.answer(replicaManager, key, next, reply: reply)
+                    return Self.resolve(replicaManager, key, next, reply: reply)
                 }
-                reply(answer)
+                reply(lookupResult)
             }
         }
     }
@@ -117,98 +117,98 @@ package enum OffsetLookup {
     /// Looks up the offset in a partition that this event loop owns.
     ///
     /// - Parameter large: Set if a search by timestamp stopped at a large batch. The result is then incomplete.
-    package static func answer(
-        _ replicaManager: ReplicaManager, _ key: PartitionKey, _ question: Question,
+    package static func resolve(
+        _ replicaManager: ReplicaManager, _ key: PartitionKey, _ lookup: PartitionLookup,
         large: inout BatchTimestampSearch?
-    ) -> Answer {
-        var answer = Answer(index: question.index)
-        guard let first = Position.firstVersion(of: question.timestamp), question.version >= first
+    ) -> PartitionLookupResult {
+        var lookupResult = PartitionLookupResult(index: lookup.index)
+        guard let first = SpecialTimestamp.firstVersion(of: lookup.timestamp), lookup.version >= first
         else {
-            answer.error = .unsupportedVersion
-            return answer
+            lookupResult.error = .unsupportedVersion
+            return lookupResult
         }
         guard let partition = replicaManager.partitions[key] else {
-            answer.error = replicaManager.absence(of: key).error
-            return answer
+            lookupResult.error = replicaManager.missingPartitionResult(of: key).error
+            return lookupResult
         }
-        let refusal = partition.refusal(
-            currentLeaderEpoch: question.currentLeaderEpoch, to: question.reader)
-        if let refusal {
-            answer.error = refusal.error
-            return answer
+        let rejection = partition.rejection(
+            currentLeaderEpoch: lookup.currentLeaderEpoch, to: lookup.reader)
+        if let rejection {
+            lookupResult.error = rejection.error
+            return lookupResult
         }
-        let readsFiles = question.timestamp >= 0 || question.timestamp == Position.maxTimestamp
+        let readsFiles = lookup.timestamp >= 0 || lookup.timestamp == SpecialTimestamp.maxTimestamp
         guard !readsFiles || replicaManager.descriptors.mayOpenFiles() else {
             // librdkafka retries after LEADER_NOT_AVAILABLE but not after KAFKA_STORAGE_ERROR.
-            answer.error = .leaderNotAvailable
-            return answer
+            lookupResult.error = .leaderNotAvailable
+            return lookupResult
         }
         do throws(LogError) {
-            large = try look(in: partition, question, &answer)
+            large = try findOffset(in: partition, lookup, &lookupResult)
         } catch {
-            answer.error = partition.errorCode(reading: error)
+            lookupResult.error = partition.errorCode(reading: error)
         }
-        return answer
+        return lookupResult
     }
 
-    private static func look(
-        in partition: Partition, _ question: Question, _ answer: inout Answer
+    private static func findOffset(
+        in partition: Partition, _ lookup: PartitionLookup, _ lookupResult: inout PartitionLookupResult
     ) throws(LogError) -> BatchTimestampSearch? {
         let log = partition.log
-        switch question.timestamp {
-        case Position.latest:
-            if let unavailable = unavailability(of: partition, question) {
-                answer.error = unavailable
+        switch lookup.timestamp {
+        case SpecialTimestamp.latest:
+            if let unavailable = unavailability(of: partition, lookup) {
+                lookupResult.error = unavailable
                 return nil
             }
-            tell(partition.readableEnd(for: question.reader), of: partition, &answer)
-            answer.epoch = partition.leader?.leaderEpoch.rawValue ?? -1
-        case Position.earliest, Position.earliestLocal:
-            tell(log.logStartOffset, of: partition, &answer)
-        case Position.latestTiered, Position.earliestPendingUpload:
+            setResult(partition.readableEnd(for: lookup.reader), of: partition, &lookupResult)
+            lookupResult.epoch = partition.leader?.leaderEpoch.rawValue ?? -1
+        case SpecialTimestamp.earliest, SpecialTimestamp.earliestLocal:
+            setResult(log.logStartOffset, of: partition, &lookupResult)
+        case SpecialTimestamp.latestTiered, SpecialTimestamp.earliestPendingUpload:
             // Tiered storage is not supported, so the offset stays -1.
             break
-        case Position.maxTimestamp, 0...:
+        case SpecialTimestamp.maxTimestamp, 0...:
             let target =
-                question.timestamp >= 0 ? Timestamp(question.timestamp) : log.largestTimestamp
+                lookup.timestamp >= 0 ? Timestamp(lookup.timestamp) : log.largestTimestamp
             var result = TimestampSearch.finished(nil)
             if let target {
                 result = try log.search(
-                    target, from: question.searchStart, decompressedMax: LargeBatches.unpackedMin)
+                    target, from: lookup.searchStart, decompressedMax: OffloadedValidationQueue.inlineDecompressedBytesMax)
             }
             switch result {
-            case .finished(let found): tell(found, of: partition, question, &answer)
+            case .finished(let found): setResult(found, of: partition, lookup, &lookupResult)
             case .largeBatch(let search): return search
             }
         default:
-            answer.error = .unsupportedVersion
+            lookupResult.error = .unsupportedVersion
         }
         return nil
     }
 
     /// Returns a retriable error while a new leader's high watermark may be lower than one that clients have already
     /// seen. Until then the leader cannot report the latest offset or that no record matches (KIP-207).
-    private static func unavailability(of partition: Partition, _ question: Question) -> ErrorCode?
+    private static func unavailability(of partition: Partition, _ lookup: PartitionLookup) -> ErrorCode?
     {
         let isCurrent =
-            question.reader.isFollower || partition.leader?.isHighWatermarkCurrent ?? true
-        return isCurrent ? nil : question.version >= 5 ? .offsetNotAvailable : .leaderNotAvailable
+            lookup.reader.isFollower || partition.leader?.isHighWatermarkCurrent ?? true
+        return isCurrent ? nil : lookup.version >= 5 ? .offsetNotAvailable : .leaderNotAvailable
     }
 
-    private static func tell(
-        _ found: TimestampOffset?, of partition: Partition, _ question: Question,
-        _ answer: inout Answer
+    private static func setResult(
+        _ found: TimestampOffset?, of partition: Partition, _ lookup: PartitionLookup,
+        _ lookupResult: inout PartitionLookupResult
     ) {
-        guard let found, found.offset < partition.readableEnd(for: question.reader) else {
-            answer.error = unavailability(of: partition, question) ?? .none
+        guard let found, found.offset < partition.readableEnd(for: lookup.reader) else {
+            lookupResult.error = unavailability(of: partition, lookup) ?? .none
             return
         }
-        answer.timestamp = found.timestamp.rawValue
-        tell(found.offset, of: partition, &answer)
+        lookupResult.timestamp = found.timestamp.rawValue
+        setResult(found.offset, of: partition, &lookupResult)
     }
 
-    private static func tell(_ offset: Offset, of partition: Partition, _ answer: inout Answer) {
-        answer.offset = offset.rawValue
-        answer.epoch = (partition.log.epoch(at: offset) ?? .none).rawValue
+    private static func setResult(_ offset: Offset, of partition: Partition, _ lookupResult: inout PartitionLookupResult) {
+        lookupResult.offset = offset.rawValue
+        lookupResult.epoch = (partition.log.epoch(at: offset) ?? .none).rawValue
     }
 }

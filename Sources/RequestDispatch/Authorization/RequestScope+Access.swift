@@ -3,11 +3,11 @@ package import ServerCore
 
 extension RequestScope {
     /// The authorization checks for this request's client. Nil if no authorizer is configured.
-    package var access: Access? {
+    package var access: RequestAuthorizer? {
         shard.context.authorizer.map {
-            Access(
-                authorizer: $0, principal: exchange.principal,
-                host: PeerAddress.ruleHost(of: exchange.peer), log: shard.context.node.log)
+            RequestAuthorizer(
+                authorizer: $0, principal: context.principal,
+                host: PeerAddress.aclHost(of: context.peer), log: shard.context.node.log)
         }
     }
 }

@@ -10,12 +10,12 @@ extension ElectLeadersResponse {
             topic.partitions.map { TopicPartition(topic.topic, $0) }
         }
         return make(
-            .failure(ControllerError(.clusterAuthorizationFailed)), asked: partitions, version)
+            .failure(ControllerError(.clusterAuthorizationFailed)), requested: partitions, version)
     }
 
     /// Returns the response for the outcome of an election.
     package static func make(
-        _ outcome: Result<[ElectionResult], ControllerError>, asked: [TopicPartition]?,
+        _ outcome: Result<[ElectionResult], ControllerError>, requested: [TopicPartition]?,
         _ version: Int16
     ) -> ElectLeadersResponse {
         var response = ElectLeadersResponse()
@@ -24,21 +24,21 @@ extension ElectLeadersResponse {
         case .success(let elected): results = elected
         case .failure(let error):
             if version >= 1 { response.errorCode = error.code }
-            results = (asked ?? []).map { ElectionResult(partition: $0, error: error) }
+            results = (requested ?? []).map { ElectionResult(partition: $0, error: error) }
         }
-        var places: [Identifier: Int] = [:]
+        var positions: [Identifier: Int] = [:]
         for result in results {
-            var line = ElectLeadersResponse.PartitionResult()
-            line.partitionID = result.partition.partition
-            line.errorCode = result.error?.code ?? .none
-            line.errorMessage = result.error?.message
-            if let known = places[result.partition.topic] {
-                response.replicaElectionResults[known].partitionResult.append(line)
+            var entry = ElectLeadersResponse.PartitionResult()
+            entry.partitionID = result.partition.partition
+            entry.errorCode = result.error?.code ?? .none
+            entry.errorMessage = result.error?.message
+            if let known = positions[result.partition.topic] {
+                response.replicaElectionResults[known].partitionResult.append(entry)
             } else {
                 var topic = ElectLeadersResponse.ReplicaElectionResult()
                 topic.topic = result.partition.topic
-                places[result.partition.topic] = response.replicaElectionResults.count
-                topic.partitionResult = [line]
+                positions[result.partition.topic] = response.replicaElectionResults.count
+                topic.partitionResult = [entry]
                 response.replicaElectionResults.append(topic)
             }
         }

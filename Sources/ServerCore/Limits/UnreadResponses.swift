@@ -23,7 +23,7 @@ package struct UnreadResponses {
     package init() {}
 
     /// The memory that `pieces` hold.
-    package static func memory(of pieces: [OutgoingPiece]) -> Int {
+    package static func memory(of pieces: [OutgoingChunk]) -> Int {
         var total = responseOverhead + pieces.count * pieceOverhead
         var index = 0
         while index < pieces.count {

@@ -1,8 +1,8 @@
 /// The limits on the cost of a request, as the metric `martlet_request_limit_reached_total` labels them.
 package enum RequestLimit: String, CaseIterable, Sendable {
-    /// The request had too many entries. See `RequestEntries`.
+    /// The request had too many entries. See `RequestEntryLimits`.
     case entries = "request_entries"
-    /// The request repeated an entry more than `RequestEntries.repeatsMax` times.
+    /// The request repeated an entry more than `RequestEntryLimits.repeatsMax` times.
     case repeats = "repeated_entries"
     /// The response exceeded `ResponseBudget.responseMax`.
     case responseSize = "response_size"
@@ -16,8 +16,8 @@ package enum RequestLimit: String, CaseIterable, Sendable {
     case fetchCopy = "fetch_copy"
     /// A fetch session exceeded a limit of `FetchSessionLimits`.
     case fetchSession = "fetch_session"
-    /// Work moved to a later turn of the event loop because of `TurnScheduler.sliceMax`.
+    /// Work moved to a later turn of the event loop because of `TimeSliceScheduler.sliceMax`.
     case turnTime = "turn_time"
-    /// Appends moved to a later turn of the event loop because of `AppendAllowance.workMax`.
+    /// Appends moved to a later turn of the event loop because of `AppendWorkBudget.workMax`.
     case appendWork = "append_work"
 }

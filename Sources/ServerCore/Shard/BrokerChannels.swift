@@ -24,13 +24,13 @@ package final class BrokerChannels {
             if known.host == endpoint.host, known.port == endpoint.port { return known }
             known.close()
         }
-        let made = PeerConnection(
+        let connection = PeerConnection(
             host: endpoint.host, port: endpoint.port,
             clientID: "broker-\(context.nodeID.rawValue)-\(purpose)-\(context.index)",
             loop: context.loop, transport: context.node.world.transport,
-            security: context.node.securityAmongBrokers.expecting(id))
-        open[id] = made
-        return made
+            security: context.node.interBrokerSecurity.expecting(id))
+        open[id] = connection
+        return connection
     }
 
     /// Closes the connection to a broker that was fenced or unregistered. That broker may never respond, so its pending

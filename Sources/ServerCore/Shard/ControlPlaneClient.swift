@@ -45,33 +45,33 @@ package struct ISRProposal: Sendable, Equatable {
 }
 
 /// The outcome of an ISR change, derived from the AlterPartition response.
-package enum ISRVerdict: Equatable, Sendable {
+package enum AlterPartitionOutcome: Equatable, Sendable {
     /// The partition's state after the change.
-    case state(AssignedState)
+    case state(ReplicaAssignmentState)
     /// The controller definitely rejected the change. The previous ISR remains valid.
-    case notMade
+    case rejected
     /// The controller has a newer partition state, which may include the change. The leader takes both ISRs into
     /// account until that state arrives in the metadata.
-    case overtaken
+    case superseded
     /// The controller did not process the change. The broker retries it.
-    case again
+    case retriable
 
     package init(_ data: AlterPartitionResponse.PartitionData) {
         switch data.errorCode {
         case .none:
             self = .state(
-                AssignedState(
+                ReplicaAssignmentState(
                     leader: BrokerID(data.leaderID), leaderEpoch: LeaderEpoch(data.leaderEpoch),
                     partitionEpoch: PartitionEpoch(data.partitionEpoch), replicas: [],
                     inSyncReplicas: data.isr.map { BrokerID($0) },
                     isRecovering: data.leaderRecoveryState == 1))
         case .ineligibleReplica, .operationNotAttempted, .invalidRequest:
-            self = .notMade
+            self = .rejected
         case .fencedLeaderEpoch, .invalidUpdateVersion, .newLeaderElected, .unknownTopicId,
             .unknownTopicOrPartition:
-            self = .overtaken
+            self = .superseded
         default:
-            self = .again
+            self = .retriable
         }
     }
 }

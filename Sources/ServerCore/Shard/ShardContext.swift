@@ -10,7 +10,7 @@ internal import Telemetry
 /// The context refers to no component, so every component may hold it strongly. It is used only on its loop.
 package final class ShardContext {
     package let index: Int
-    package let loop: any Loop
+    package let loop: any EventLoop
     package let node: Node
     package let nodeID: BrokerID
     package let metrics: ShardMetrics
@@ -27,7 +27,7 @@ package final class ShardContext {
     /// The cached value of `fetch.max.bytes`, which every fetch reads.
     package private(set) var fetchMaxBytes: Int
     private static let fetchMaxBytesName = "fetch.max.bytes"
-    package let turns: TurnScheduler
+    package let turns: TimeSliceScheduler
     /// True once the logs have been closed for shutdown.
     package var isClosed = false
     /// The epoch of this broker's registration, or `.none` until it has registered.
@@ -35,14 +35,14 @@ package final class ShardContext {
     /// The node's control plane, which runs on the metadata loop. Set before the loops serve requests.
     package var controlPlane: LoopBound<any ControlPlaneClient>?
 
-    package init(index: Int, loop: any Loop, node: Node) {
+    package init(index: Int, loop: any EventLoop, node: Node) {
         self.index = index
         self.loop = loop
         self.node = node
-        turns = TurnScheduler(on: loop)
+        turns = TimeSliceScheduler(on: loop)
         brokerSettings = node.configuration.settings
         fetchMaxBytes = node.configuration.settings.int(Self.fetchMaxBytesName)
-        authorizer = node.configuration.authorization.map { Authorizer(beforeRulesOf: $0) }
+        authorizer = node.configuration.authorization.map { Authorizer(beforeAclsLoaded: $0) }
         nodeID = node.configuration.nodeID
         metrics = ShardMetrics(registry: node.metrics, shard: index)
     }
@@ -50,7 +50,7 @@ package final class ShardContext {
     /// Replaces the dynamic broker configs with those in `image`.
     package func reloadBrokerSettings() {
         let problems = brokerSettings.replaceDynamic(
-            clusterDefault: texts(of: ""), own: texts(of: "\(nodeID.rawValue)"))
+            clusterDefault: dynamicConfigs(of: ""), perBroker: dynamicConfigs(of: "\(nodeID.rawValue)"))
         if index == 0 {
             for problem in problems { node.log.warn("dynamicConfigIgnored", ["cause": problem]) }
             node.security.settingsChanged(brokerSettings)
@@ -58,7 +58,7 @@ package final class ShardContext {
         }
     }
 
-    private func texts(of broker: Identifier) -> [String: String] {
+    private func dynamicConfigs(of broker: Identifier) -> [String: String] {
         var texts: [String: String] = [:]
         for (name, value) in image.config(of: ConfigResource(.broker, broker)) {
             texts[name] = value

@@ -6,7 +6,7 @@ internal import Ports
 package final class TopicWaiter {
     private let context: ShardContext
     /// Responses that are waiting for topics to appear in this shard's metadata.
-    package var topicWaits: [TopicWait] = []
+    package var topicWaits: [TopicCreationWaiter] = []
 
     package init(context: ShardContext) { self.context = context }
 
@@ -14,14 +14,14 @@ package final class TopicWaiter {
     static let topicWaitMax = Duration.seconds(2)
 
     /// Runs `body` once all `topics` are in this shard's metadata image, or after `topicWaitMax`.
-    func whenKnown(_ topics: [Identifier], _ body: @escaping () -> Void) {
+    func whenTopicsExist(_ topics: [Identifier], _ body: @escaping () -> Void) {
         guard topics.contains(where: { context.image.topicID(named: $0) == nil }) else {
             body()
             return
         }
-        let wait = TopicWait(topics: topics, body: body)
+        let wait = TopicCreationWaiter(topics: topics, body: body)
         topicWaits.append(wait)
-        context.loop.arm(at: context.loop.now + Self.topicWaitMax) {
+        context.loop.scheduleTimer(at: context.loop.now + Self.topicWaitMax) {
             wait.finish()
             self.topicWaits.removeAll { $0.isDone }
         }
@@ -39,7 +39,7 @@ package final class TopicWaiter {
 
     /// Creates an internal topic if it does not exist, and runs `body` once it is in this shard's metadata image.
     /// `body` also runs if creation fails, so it must check for the topic.
-    package func whenMade(_ topic: Identifier, _ body: @escaping () -> Void) {
+    package func ensureInternalTopic(_ topic: Identifier, _ body: @escaping () -> Void) {
         guard context.image.topicID(named: topic) == nil else {
             body()
             return
@@ -47,15 +47,15 @@ package final class TopicWaiter {
         let bound = LoopBound((self, body), on: context.loop)
         context.controlPlane?.run { controlPlane in
             controlPlane.createTopics([topic]) { failures in
-                let isMade = failures.isEmpty
-                bound.run { waiter, body in waiter.whenKnown(isMade ? [topic] : [], body) }
+                let isCreated = failures.isEmpty
+                bound.run { waiter, body in waiter.whenTopicsExist(isCreated ? [topic] : [], body) }
             }
         }
     }
 }
 
 /// A callback that waits for topics to appear in the metadata image.
-package final class TopicWait {
+package final class TopicCreationWaiter {
     let topics: [Identifier]
     private let body: () -> Void
     private(set) var isDone = false

@@ -3,7 +3,7 @@ package import Records
 
 extension RecordBatchHeader {
     /// Returns the header of a batch that has a producer ID and sequence numbers, or nil for any other bytes.
-    package static func numbered(_ bytes: SharedBytes) -> RecordBatchHeader? {
+    package static func idempotentHeader(_ bytes: SharedBytes) -> RecordBatchHeader? {
         do throws(RecordBatchError) {
             let header = try RecordBatchHeader(bytes)
             return header.hasProducerID ? header : nil

@@ -1,0 +1,167 @@
+package import Bytes
+internal import Ports
+package import ServerCore
+internal import Telemetry
+package import Wire
+
+/// An error for which the node cannot send a response and closes the connection instead.
+package enum RequestError: Error, Equatable {
+    case malformedHeader(DecodeError)
+    case malformedBody(ApiKey, DecodeError)
+    case unknownAPI(Int16)
+    /// No rule in `ssl.principal.mapping.rules` matches the subject of the client certificate.
+    case unmappedSubject(String)
+    /// The listener does not serve the API, or not in that version.
+    case unsupportedRequest(ApiKey, version: Int16)
+}
+
+/// The dispatcher that decodes request headers and calls the API handlers, like Kafka's `KafkaApis`. Each instance
+/// serves one listener on one event loop.
+package final class RequestDispatcher {
+    package let listener: ListenerContext
+    let connectionManager: ConnectionManager
+    let context: ShardContext
+    let metrics: NetworkMetrics
+    let listenerMetrics: ListenerMetrics
+    let dispatcher: any RequestHandler
+    /// The budget for requests in flight. Nil on controller listeners, because other requests wait for the controller.
+    let budget: RequestBudget?
+    /// The budget for partially received requests. Nil on controller listeners.
+    let partialFrameBudget: RequestBudget?
+    let responseBudget: ResponseBudget
+    let scheduler: TimeSliceScheduler
+
+    package init(
+        listener: ListenerContext, connectionManager: ConnectionManager,
+        dispatcher: any RequestHandler
+    ) {
+        self.listener = listener
+        self.connectionManager = connectionManager
+        self.dispatcher = dispatcher
+        context = connectionManager.context
+        metrics = context.metrics.network
+        listenerMetrics = metrics.listener(listener.name)
+        budget = listener.kind == .broker ? context.node.requestBudget : nil
+        partialFrameBudget =
+            listener.kind == .broker
+            ? context.node.partialFrameBudget : context.node.controllerPartialFrameBudget
+        responseBudget =
+            listener.kind == .broker
+            ? context.node.responseBudget : context.node.controllerResponseBudget
+        scheduler = context.turns
+    }
+
+    /// Decodes the header in `frame` and dispatches the request. The caller must close the connection if this throws.
+    func begin(
+        _ frame: SharedBytes, from connection: ClientConnection, origin: RequestContext.Origin,
+        reservation: ResponseReservation? = nil
+    ) throws(RequestError) {
+        let header: RequestHeader
+        let body: SharedBytes
+        do throws(DecodeError) {
+            var reader = ByteReader(frame)
+            header = try RequestHeader(request: &reader)
+            body = frame.suffix(from: reader.position)
+        } catch {
+            throw .malformedHeader(error)
+        }
+        try dispatcher.dispatch(
+            RequestContext(
+                header: header, body: body, frame: frame, listener: listener,
+                peer: connection.peer, principal: try connection.principal(),
+                isTokenAuthenticated: connection.identity.isTokenAuthenticated, receivedAt: context.loop.now,
+                origin: origin, budget: budget, responseBudget: responseBudget, reservation: reservation),
+            connection: connection)
+    }
+
+    func recordRejectedRequest(_ error: RequestError, peer: String) {
+        listenerMetrics.requestRejected()
+        if case .malformedBody(_, .tooManyElements) = error { metrics.limitReached(.entries) }
+        context.node.log.write(
+            .warn, "requestRejected", peer: PeerAddress.host(of: peer),
+            ["peer": peer, "listener": listener.name, "cause": error.explanation])
+    }
+
+    /// Logs that the response to a request could not be encoded.
+    func logEncodingFailure(to header: RequestHeader, _ error: EncodeError, peer: String) {
+        context.node.log.write(
+            .error, "responseEncodingFailed", peer: PeerAddress.host(of: peer),
+            [
+                "peer": peer, "listener": listener.name,
+                "request": "\(header.apiKey) v\(header.requestApiVersion)", "cause": "\(error)",
+            ])
+    }
+
+    func connectionClosed(_ connection: ClientConnection, _ reason: CloseReason) {
+        if connection.identity.countsTowardsLimit,
+            context.node.configuration.limitsConnections(to: listener)
+        {
+            context.node.connections.release(PeerAddress.host(of: connection.peer))
+        }
+        connectionManager.clientRefresher.unregister(connection)
+        if let follower = connection.usage.follower, reason.isByPeer {
+            context.controlPlane?.run { $0.followerDisconnected(follower) }
+        }
+        if let broker = connection.heartbeatSender {
+            let wasClosed = reason == .closedByPeer
+            context.controlPlane?.run { $0.heartbeatConnectionLost(by: broker, wasClosed: wasClosed) }
+        }
+        switch reason {
+        case .invalidFrame(let length):
+            listenerMetrics.requestRejected()
+            context.node.log.write(
+                .warn, "invalidFrame", peer: PeerAddress.host(of: connection.peer),
+                [
+                    "peer": connection.peer, "listener": listener.name, "length": length,
+                    "cause": InvalidFrameDiagnosis.likelyCause(length, beforeAuthentication: connection.isUnauthenticated),
+                ])
+        case .failed(let error) where error.kind == .insecure:
+            listenerMetrics.connectionRejected(.tlsHandshake)
+            context.node.log.write(
+                .warn, "tlsHandshakeFailed", peer: PeerAddress.host(of: connection.peer),
+                ["peer": connection.peer, "listener": listener.name, "cause": error.reason])
+        case .closedByPeer, .failed, .closedLocally, .idle:
+            break
+        }
+    }
+}
+
+/// A diagnosis of an invalid frame length, for the log.
+enum InvalidFrameDiagnosis {
+    /// Returns the likely cause of the invalid `length`.
+    ///
+    /// - Parameter isUnauthenticated: True if the listener requires authentication and the client has not authenticated yet.
+    static func likelyCause(_ length: Int64, beforeAuthentication isUnauthenticated: Bool) -> String {
+        let bytes = (0..<4).map { UInt8(truncatingIfNeeded: length >> (24 - 8 * $0)) }
+        if bytes[0] == 0x16, bytes[1] == 0x03 {
+            return "The client sent a TLS hello, but this listener is PLAINTEXT. "
+                + "Check the client's security.protocol."
+        }
+        if ["GET ", "POST", "HEAD", "PUT "].contains(String(decoding: bytes, as: UTF8.self)) {
+            return "The client sent an HTTP request. Use http.listener for metrics."
+        }
+        if bytes[0] == 0x15, bytes[1] == 0x03 {
+            return "The client sent a TLS alert, but this listener is PLAINTEXT."
+        }
+        if length < 0 { return "The length is negative. The peer does not use the Kafka protocol." }
+        return "The request is larger than "
+            + (isUnauthenticated ? "sasl.server.max.receive.size." : "socket.request.max.bytes.")
+    }
+}
+
+extension RequestError {
+    /// A one-line description for the log.
+    var explanation: String {
+        switch self {
+        case .malformedHeader(let error): "malformed request header: \(error)"
+        case .malformedBody(let api, .tooManyElements):
+            "The \(api) request has more than \(RequestEntryLimits.limit(of: api)) entries, or too many "
+                + "entries for the length of its names. Split it into smaller requests."
+        case .malformedBody(let api, let error): "malformed \(api) request: \(error)"
+        case .unmappedSubject(let subject):
+            "No rule in ssl.principal.mapping.rules matches the certificate subject \(subject)."
+        case .unknownAPI(let key): "unknown API key \(key)"
+        case .unsupportedRequest(let api, let version): "This listener does not support \(api) v\(version)."
+        }
+    }
+}
