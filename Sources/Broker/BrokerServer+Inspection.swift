@@ -147,13 +147,16 @@ extension BrokerServer {
 
     /// The error of the last operation whose records failed the controller's validation, or nil if none has failed. Use
     /// only on the metadata loop.
-    public var controllerValidationError: String? { cluster.take().controller?.lastValidationError?.message }
+    public var controllerValidationError: String? {
+        cluster.take().controller?.lastValidationError?.message
+    }
 
     /// Returns the state of the shard on `loop`, or nil if `loop` has no shard. Call only on that loop.
     public func shardStatus(on loop: any EventLoop) -> ShardStatus? {
         guard let shard = shards.first(where: { $0.loop === loop })?.take() else { return nil }
         return ShardStatus(
-            epoch: shard.context.brokerEpoch, hasLease: shard.context.node.lease.isHeld(at: loop.now),
+            epoch: shard.context.brokerEpoch,
+            hasLease: shard.context.node.lease.isHeld(at: loop.now),
             metadataOffset: shard.context.image.position.lastOffset,
             hasOfflineDirectory: shard.replicaManager.storage.hasOffline)
     }
@@ -173,7 +176,7 @@ extension BrokerServer {
         } else {
             let link = cluster.take()
             link.failed = nil
-            link.requestCheckpoints = nil
+            link.checkpointsRequested = nil
             link.serving = nil
         }
     }
@@ -184,7 +187,8 @@ extension BrokerServer {
         on loop: any EventLoop, _ body: (ReplicaFingerprint, () -> LocalReplicaStatus) -> Void
     ) {
         guard let shard = shards.first(where: { $0.loop === loop }) else { return }
-        for partition in shard.take().replicaManager.partitions.values where !partition.isUnconfirmed {
+        for partition in shard.take().replicaManager.partitions.values
+        where !partition.isUnconfirmed {
             body(partition.fingerprint) { partition.replicaStatus }
         }
     }

@@ -36,7 +36,8 @@ public final class BrokerServer: Sendable {
     ///   - serving: Called once, on the metadata loop, when the node starts to serve.
     ///   - failed: Called with a message after a fatal error. The caller should print it and exit.
     public static func start(
-        _ configuration: NodeConfiguration, world: NodeEnvironment, logging: Logging, metrics: Metrics,
+        _ configuration: NodeConfiguration, world: NodeEnvironment, logging: Logging,
+        metrics: Metrics,
         processStats: @escaping @Sendable () -> ProcessStats? = { nil },
         serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
@@ -88,7 +89,8 @@ public final class BrokerServer: Sendable {
         }
         cluster = LoopBound(controlPlane, on: node.world.metadataLoop)
         logMaintenance = LoopBound(
-            LogMaintenanceScheduler(node: node, shards: group.logOwners, directories: checked.replicaDirectories),
+            LogMaintenanceScheduler(
+                node: node, shards: group.logOwners, directories: checked.replicaDirectories),
             on: node.world.metadataLoop)
         connectComponents(
             group, LoopBound(controlPlane, on: node.world.metadataLoop), checked.replicaDirectories,
@@ -127,7 +129,7 @@ public final class BrokerServer: Sendable {
         }
         cluster.post { controlPlane in
             controlPlane.failed = failed
-            controlPlane.requestCheckpoints = { logMaintenance.take().requestCheckpoints() }
+            controlPlane.checkpointsRequested = { logMaintenance.take().requestCheckpoints() }
             controlPlane.serving = {
                 node.log.info("started", Self.startedFields(node.configuration))
                 serving()
@@ -187,7 +189,8 @@ public final class BrokerServer: Sendable {
         var registration: BrokerLifecycleManager.Registration?
         if configuration.isBroker {
             let isDurable = configuration.settings.flag("log.flush.before.ack")
-            let markerFeatures = [FeatureName.martlet] + (isDurable ? [] : [FeatureName.martletMemory])
+            let markerFeatures =
+                [FeatureName.martlet] + (isDurable ? [] : [FeatureName.martletMemory])
             registration = BrokerLifecycleManager.Registration(
                 brokerID: configuration.nodeID, clusterID: storage.clusterID,
                 incarnationID: UUID.random { node.world.entropy.next() },
@@ -289,9 +292,12 @@ public final class BrokerServer: Sendable {
             idleTimeout: node.configuration.connectionsMaxIdle,
             rejectionThreshold: node.configuration.limitsConnections(to: context)
                 ? .rejectingClients : .rejectingAllConnections)
-        options.usesDescriptorReserve = { shards[0].take().connectionManager.expectsBrokers(on: context) }
+        options.usesDescriptorReserve = {
+            shards[0].take().connectionManager.expectsBrokers(on: context)
+        }
         options.connectionRejected = {
-            shards[0].take().context.metrics.network.listener(context.name).connectionRejected(.descriptors)
+            shards[0].take().context.metrics.network.listener(context.name).connectionRejected(
+                .descriptors)
         }
         // Two listeners may share a port if each has an address family of its own (KIP-797).
         let endpoints = node.configuration.brokerListeners + node.configuration.controllerListeners

@@ -21,7 +21,9 @@ package final class IsolationMonitor {
     private var cached: (offset: Offset, brokers: Set<BrokerID>)?
 
     /// Returns nil if the node is not a broker, or if `leader.isolation.timeout.ms` disables the detection.
-    init?(node: Node, shards: [LoopBound<any MetadataListener>], image: @escaping () -> MetadataImage) {
+    init?(
+        node: Node, shards: [LoopBound<any MetadataListener>], image: @escaping () -> MetadataImage
+    ) {
         let configuration = node.configuration
         let timeout = configuration.settings.int("leader.isolation.timeout.ms")
         guard configuration.isBroker, timeout >= 0 else { return nil }
@@ -30,7 +32,8 @@ package final class IsolationMonitor {
         self.image = image
         loop = node.world.metadataLoop
         detector = LeaderIsolationDetector(
-            timeout: max(.milliseconds(timeout), node.fetchSettings.waitMax * Self.fetchIntervalsMin),
+            timeout: max(
+                .milliseconds(timeout), node.fetchSettings.waitMax * Self.fetchIntervalsMin),
             timeoutMax: configuration.replicaLagTimeMax)
     }
 

@@ -38,7 +38,8 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
     /// The coordinator managers of all shards by index, this one included. Set before the loops serve.
     package var peers: [LoopBound<CoordinatorManager>] = []
 
-    package init(replicaManager: ReplicaManager, appender: RecordAppender, topicWaiter: TopicWaiter) {
+    package init(replicaManager: ReplicaManager, appender: RecordAppender, topicWaiter: TopicWaiter)
+    {
         context = replicaManager.context
         self.replicaManager = replicaManager
         self.appender = appender
@@ -80,7 +81,9 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
 
     // MARK: Transaction verification
 
-    package func enlist(_ request: AddPartitionsParams, verifyOnly: Bool, _ done: @escaping (ErrorCode) -> Void) {
+    package func enlist(
+        _ request: AddPartitionsParams, verifyOnly: Bool, _ done: @escaping (ErrorCode) -> Void
+    ) {
         transactions.addPartitionsToTransaction(request, verifyOnly: verifyOnly, done)
     }
 
@@ -110,7 +113,9 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
     /// Notifies the group coordinators of new ACLs, which can change the topics that pattern subscriptions match.
     package func updateAuthorizer() {
         for coordinator in coordinatorsInOrder {
-            coordinator.handle { stateMachine, now, time in stateMachine.aclsChanged(now: now, time: time) }
+            coordinator.handle { stateMachine, now, time in
+                stateMachine.aclsChanged(now: now, time: time)
+            }
         }
     }
 
@@ -159,17 +164,22 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
         _ group: Identifier, onRejection: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (GroupCoordinator) -> Void
     ) {
-        withCoordinator(group, in: InternalTopics.offsets, onRejection, body) { $0.groupCoordinators[$1] }
+        withCoordinator(group, in: InternalTopics.offsets, onRejection, body) {
+            $0.groupCoordinators[$1]
+        }
     }
 
     /// Like `withGroupCoordinator(_:onRejection:_:)`, for the coordinator of a transactional ID.
     ///
     /// - Parameter waitsForLoad: Whether the request waits while the coordinator loads its log.
     package func withTransactionCoordinator(
-        _ id: Identifier, waitsForLoad: Bool = true, onRejection: @escaping @Sendable (ErrorCode) -> Void,
+        _ id: Identifier, waitsForLoad: Bool = true,
+        onRejection: @escaping @Sendable (ErrorCode) -> Void,
         _ body: @escaping @Sendable (TransactionCoordinator) -> Void
     ) {
-        withCoordinator(id, in: InternalTopics.transactions, waitsForLoad: waitsForLoad, onRejection, body) {
+        withCoordinator(
+            id, in: InternalTopics.transactions, waitsForLoad: waitsForLoad, onRejection, body
+        ) {
             $0.transactions.coordinators[$1]
         }
     }

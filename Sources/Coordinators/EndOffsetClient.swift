@@ -32,12 +32,14 @@ final class EndOffsetClient {
 
     /// Calls `done` once, on this loop, with each partition's end offset as consumers see it, or with an error.
     func find(
-        _ partitions: [PartitionKey], failures: Int = 0, _ done: @escaping (OffsetsByPartition) -> Void
+        _ partitions: [PartitionKey], failures: Int = 0,
+        _ done: @escaping (OffsetsByPartition) -> Void
     ) {
         let byLeader = Dictionary(grouping: partitions) {
             context.image.partition($0)?.leader ?? .none
         }
-        let gather = ResultCollector<OffsetsByPartition>(count: byLeader.count) { [weak self] found in
+        let gather = ResultCollector<OffsetsByPartition>(count: byLeader.count) {
+            [weak self] found in
             let all = found.reduce(into: [:]) { $0.merge($1) { first, _ in first } }
             let retriable = partitions.filter { all[$0]?.isRetriable ?? false }
             guard let self, !retriable.isEmpty, failures + 1 < Self.attemptsMax else {
@@ -56,7 +58,8 @@ final class EndOffsetClient {
     }
 
     private func queryLeader(
-        _ leader: BrokerID, _ partitions: [PartitionKey], _ done: @escaping (OffsetsByPartition) -> Void
+        _ leader: BrokerID, _ partitions: [PartitionKey],
+        _ done: @escaping (OffsetsByPartition) -> Void
     ) {
         if leader == context.nodeID { return queryLocal(partitions, done) }
         guard let channel = channels.channel(to: leader) else {
@@ -75,7 +78,9 @@ final class EndOffsetClient {
     }
 
     /// Looks up the partitions that this broker leads.
-    private func queryLocal(_ partitions: [PartitionKey], _ done: @escaping (OffsetsByPartition) -> Void) {
+    private func queryLocal(
+        _ partitions: [PartitionKey], _ done: @escaping (OffsetsByPartition) -> Void
+    ) {
         let items = partitions.map { key in
             PartitionQuery<OffsetLookup.PartitionLookup, OffsetLookup.PartitionLookupResult>.Item(
                 key: key,
@@ -84,7 +89,8 @@ final class EndOffsetClient {
                     currentLeaderEpoch: .none, reader: .consumer(readCommitted: false, at: nil),
                     version: Self.versions.upperBound))
         }
-        PartitionQuery.run(on: coordinatorManager.replicaManager, items, readsHighWatermark: true) { query in
+        PartitionQuery.run(on: coordinatorManager.replicaManager, items, readsHighWatermark: true) {
+            query in
             .init(index: query.index, error: .unknownTopicOrPartition)
         } handler: { replicaManager, key, query in
             // The latest offset needs no search, so no large batch can be left over.

@@ -37,7 +37,9 @@ extension GroupCoordinator {
         if !isQueued { onRejection(.coordinatorNotAvailable) }
     }
 
-    private static func validationError(of pattern: Identifier, _ image: MetadataImage) -> PatternError? {
+    private static func validationError(of pattern: Identifier, _ image: MetadataImage)
+        -> PatternError?
+    {
         do throws(PatternError) {
             _ = try TopicPattern.compile(pattern.text).matching(names(in: image))
             return nil
@@ -56,7 +58,9 @@ extension GroupCoordinator {
     }
 
     /// Records the principal of a member's heartbeat. The group's patterns match only topics that it may describe.
-    package func recordHeartbeat(from principal: Identifier, in group: Identifier, subscribing isSubscribing: Bool) {
+    package func recordHeartbeat(
+        from principal: Identifier, in group: Identifier, subscribing isSubscribing: Bool
+    ) {
         guard isSubscribing || subscribers.isAwaitingPrincipal(group) else { return }
         if subscribers.record(principal, in: group) { resolve(group) }
     }
@@ -90,7 +94,9 @@ extension GroupCoordinator {
             loop.post { home.take().handleMatches(group, done.0, done.1, image) }
         }
         guard !isQueued else { return }
-        context.loop.scheduleTimer(at: context.loop.now + Self.retryBackoff) { [weak self] in self?.match(group) }
+        context.loop.scheduleTimer(at: context.loop.now + Self.retryBackoff) { [weak self] in
+            self?.match(group)
+        }
     }
 
     private func handleMatches(
@@ -141,7 +147,9 @@ struct PatternSubscribers {
     /// The groups whose pattern matching waits for a member's heartbeat to supply a principal.
     private var awaitingPrincipal: Set<Identifier> = []
 
-    func isAwaitingPrincipal(_ group: Identifier) -> Bool { !awaitingPrincipal.isEmpty && awaitingPrincipal.contains(group) }
+    func isAwaitingPrincipal(_ group: Identifier) -> Bool {
+        !awaitingPrincipal.isEmpty && awaitingPrincipal.contains(group)
+    }
 
     /// Stores the group's principal. Returns true if pattern matching was waiting for it.
     mutating func record(_ principal: Identifier, in group: Identifier) -> Bool {

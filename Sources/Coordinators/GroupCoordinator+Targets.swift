@@ -24,6 +24,8 @@ extension GroupCoordinator {
 
     private func applyTargetAssignment(_ target: ComputedTargetAssignment) {
         coordinatorManager.groupMetrics.recordTargetAssignment()
-        handle { stateMachine, now, time in stateMachine.targetComputed(target, now: now, time: time) }
+        handle { stateMachine, now, time in
+            stateMachine.targetComputed(target, now: now, time: time)
+        }
     }
 }

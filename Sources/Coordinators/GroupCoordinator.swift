@@ -29,10 +29,12 @@ package final class GroupCoordinator: Coordinator {
         streamsTopics = StreamsTopicCreator(context: coordinatorManager.context)
         runtime = CoordinatorRuntime(
             partition, epoch: epoch,
-            writeTimeout: coordinatorManager.context.brokerSettings.duration("offsets.commit.timeout.ms")
+            writeTimeout: coordinatorManager.context.brokerSettings.duration(
+                "offsets.commit.timeout.ms")
         ) { .error($0) }
         stateMachine = GroupCoordinatorShard(
-            settings: GroupSettings(coordinatorManager.context.brokerSettings), seed: coordinatorManager.context.node.world.entropy.next())
+            settings: GroupSettings(coordinatorManager.context.brokerSettings),
+            seed: coordinatorManager.context.node.world.entropy.next())
     }
 
     var log: CoordinatorLog { runtime.log }
@@ -100,12 +102,16 @@ package final class GroupCoordinator: Coordinator {
 
     /// Calls `body` once the transaction coordinator confirms that this offsets partition is part of the transaction
     /// (KIP-890), or with the error.
-    package func verifyTransaction(_ verification: TransactionVerificationRequest, _ body: @escaping (ErrorCode) -> Void) {
+    package func verifyTransaction(
+        _ verification: TransactionVerificationRequest, _ body: @escaping (ErrorCode) -> Void
+    ) {
         guard let partition = coordinatorManager.replicaManager.partitions[key] else {
             body(.notCoordinator)
             return
         }
-        let isHeld = coordinatorManager.replicaManager.enlistments.hold(verification, for: partition) {
+        let isHeld = coordinatorManager.replicaManager.enlistments.hold(
+            verification, for: partition
+        ) {
             [weak self] error in
             body(error == .none ? self?.rejection ?? ErrorCode.none : error)
         }
@@ -115,7 +121,8 @@ package final class GroupCoordinator: Coordinator {
     /// Passes a request to the state machine. `operation` receives the ticket that identifies the `respond` callback.
     package func handle(
         _ group: Identifier, _ respond: @escaping (GroupReply) -> Void,
-        _ operation: (inout GroupCoordinatorShard, RequestTicket, Instant, Timestamp) -> [GroupEffect]
+        _ operation: (inout GroupCoordinatorShard, RequestTicket, Instant, Timestamp) ->
+            [GroupEffect]
     ) {
         guard let ticket = runtime.register(group, respond) else { return }
         perform(operation(&stateMachine, ticket, context.loop.now, context.loop.wallTime))
@@ -159,12 +166,14 @@ package final class GroupCoordinator: Coordinator {
             }
         }
         runtime.arm(at: stateMachine.nextDeadline) { [weak self] in
-            self?.handle { stateMachine, now, time in stateMachine.timePassed(now: now, time: time) }
+            self?.handle { stateMachine, now, time in stateMachine.timePassed(now: now, time: time)
+            }
         }
     }
 
     private func write(
-        _ records: [GroupRecord], by producer: TransactionalOffsetProducer?, _ then: GroupWriteCompletion
+        _ records: [GroupRecord], by producer: TransactionalOffsetProducer?,
+        _ then: GroupWriteCompletion
     ) {
         guard !records.isEmpty else {
             preconditionFailure("a write must contain records")
@@ -174,7 +183,9 @@ package final class GroupCoordinator: Coordinator {
             stateMachine.appended(records, by: producer)
             coordinatorManager.groupMetrics.wrote(records)
             runtime.commits.recordWrite(records[0].groupID, upTo: required)
-            runtime.commits.wait(for: required) { [weak self] error in self?.completeWrite(then, error) }
+            runtime.commits.wait(for: required) { [weak self] error in
+                self?.completeWrite(then, error)
+            }
         case .failure(let error):
             context.node.log.write(
                 .warn, "groupWriteFailed", peer: "\(key.partition)",

@@ -15,7 +15,8 @@ package enum GroupCoordinatorQuery<Output: Sendable> {
         query: @escaping @Sendable (GroupCoordinator, Int, @escaping Reply) -> Void,
         finish: @escaping ([Output]) -> Void
     ) {
-        let gather = LoopBound(ResultCollector(count: groups.count, finish: finish), on: home.context.loop)
+        let gather = LoopBound(
+            ResultCollector(count: groups.count, finish: finish), on: home.context.loop)
         for (index, group) in groups.enumerated() {
             let reply: Reply = { result in gather.run { $0.record(index, result) } }
             home.withGroupCoordinator(group, onRejection: { reply(onRejection(index, $0)) }) {

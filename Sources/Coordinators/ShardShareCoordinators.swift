@@ -27,7 +27,8 @@ final class ShardShareCoordinators {
 
     func leadershipBegan(_ partition: Partition, _ epoch: LeaderEpoch) {
         leadershipEnded(partition)
-        let coordinator = ShareStateCoordinator(partition, epoch: epoch, coordinatorManager: coordinatorManager)
+        let coordinator = ShareStateCoordinator(
+            partition, epoch: epoch, coordinatorManager: coordinatorManager)
         coordinators[partition.key] = coordinator
         coordinator.begin(at: partition)
     }

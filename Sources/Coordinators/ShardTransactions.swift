@@ -30,7 +30,9 @@ package final class ShardTransactions {
     }
 
     /// Called once a second.
-    func updateGauges() { metrics.updateGauges(inOrder, markersAwaitingRetry: markers.waitingCount) }
+    func updateGauges() {
+        metrics.updateGauges(inOrder, markersAwaitingRetry: markers.waitingCount)
+    }
 
     package func settingsChanged() {
         guard !coordinators.isEmpty else { return }
@@ -44,7 +46,8 @@ package final class ShardTransactions {
 
     func leadershipBegan(_ partition: Partition, _ epoch: LeaderEpoch) {
         leadershipEnded(partition)
-        let coordinator = TransactionCoordinator(partition, epoch: epoch, coordinatorManager: coordinatorManager)
+        let coordinator = TransactionCoordinator(
+            partition, epoch: epoch, coordinatorManager: coordinatorManager)
         coordinators[partition.key] = coordinator
         coordinator.begin(at: partition)
     }
@@ -67,7 +70,9 @@ package final class ShardTransactions {
         _ request: AddPartitionsParams, verifyOnly: Bool, _ done: @escaping (ErrorCode) -> Void
     ) {
         precondition(request.partitions.count == 1, "a leader verifies one partition at a time")
-        guard let partitionKey = context.image.coordinatorPartition(of: request.id, in: InternalTopics.transactions),
+        guard
+            let partitionKey = context.image.coordinatorPartition(
+                of: request.id, in: InternalTopics.transactions),
             let leader = context.image.partition(partitionKey)?.leader
         else {
             done(.coordinatorNotAvailable)
@@ -75,7 +80,9 @@ package final class ShardTransactions {
         }
         if leader == context.nodeID {
             let home = LoopBound(done, on: context.loop)
-            coordinatorManager.addPartitionsToTransaction(request, verifyOnly: verifyOnly, isByLeader: true) { codes in
+            coordinatorManager.addPartitionsToTransaction(
+                request, verifyOnly: verifyOnly, isByLeader: true
+            ) { codes in
                 home.run { done in done(codes[0]) }
             }
         } else if let channel = channels.channel(to: leader) {
@@ -104,7 +111,8 @@ extension CoordinatorManager {
         let all: @Sendable (ErrorCode) -> Void = { code in
             done(request.partitions.map { _ in code })
         }
-        withTransactionCoordinator(request.id, waitsForLoad: !isByLeader, onRejection: all) { coordinator in
+        withTransactionCoordinator(request.id, waitsForLoad: !isByLeader, onRejection: all) {
+            coordinator in
             coordinator.handle(request.id, waitsForCompletion: !isByLeader) { reply in
                 switch reply {
                 case .partitions(let codes): done(codes)
@@ -114,7 +122,8 @@ extension CoordinatorManager {
                 }
             } _: { stateMachine, ticket, time in
                 verifyOnly
-                    ? stateMachine.verify(request, ticket) : stateMachine.addPartitions(request, ticket, time: time)
+                    ? stateMachine.verify(request, ticket)
+                    : stateMachine.addPartitions(request, ticket, time: time)
             }
         }
     }
@@ -144,7 +153,9 @@ extension Result<AddPartitionsToTxnResponse, PeerError> {
     fileprivate var code: ErrorCode {
         guard case .success(let response) = self else { return .networkException }
         guard response.errorCode == .none else { return response.errorCode }
-        let partitionResult = response.resultsByTransaction.first?.topicResults.first?.resultsByPartition.first
-        return partitionResult.map { ErrorCode(rawValue: $0.partitionErrorCode) } ?? .unknownServerError
+        let partitionResult = response.resultsByTransaction.first?.topicResults.first?
+            .resultsByPartition.first
+        return partitionResult.map { ErrorCode(rawValue: $0.partitionErrorCode) }
+            ?? .unknownServerError
     }
 }

@@ -26,9 +26,11 @@ final class ShareStateCoordinator: Coordinator {
         key = partition.key
         runtime = CoordinatorRuntime(
             partition, epoch: epoch,
-            writeTimeout: coordinatorManager.context.brokerSettings.duration("share.coordinator.write.timeout.ms")
+            writeTimeout: coordinatorManager.context.brokerSettings.duration(
+                "share.coordinator.write.timeout.ms")
         ) { .rejected($0) }
-        stateMachine = ShareCoordinatorShard(settings: ShareStateSettings(coordinatorManager.context.brokerSettings))
+        stateMachine = ShareCoordinatorShard(
+            settings: ShareStateSettings(coordinatorManager.context.brokerSettings))
     }
 
     var isLoading: Bool { runtime.isLoading }
@@ -125,7 +127,9 @@ final class ShareStateCoordinator: Coordinator {
         case .success(let end):
             stateMachine.appended(changes, upTo: end)
             coordinatorManager.shareState.metrics.wrote(changes.count)
-            for change in changes { runtime.commits.recordWrite(change.key.coordinatorKey, upTo: end) }
+            for change in changes {
+                runtime.commits.recordWrite(change.key.coordinatorKey, upTo: end)
+            }
             guard let pendingReply else { return }
             let began = context.loop.now
             runtime.commits.wait(for: end) { [weak self] error in
@@ -138,7 +142,9 @@ final class ShareStateCoordinator: Coordinator {
             context.node.log.write(
                 .warn, "shareStateWriteFailed", peer: "\(key.partition)",
                 ["key": changes[0].key, "cause": error.code.name])
-            if let pendingReply { runtime.complete(pendingReply.ticket, pendingReply.reply, unless: error.code) }
+            if let pendingReply {
+                runtime.complete(pendingReply.ticket, pendingReply.reply, unless: error.code)
+            }
         }
     }
 
@@ -158,7 +164,8 @@ final class ShareStateCoordinator: Coordinator {
             let operation = DeleteRecordsOperation(count: 1) { _ in }
             coordinatorManager.replicaManager.deleteRecords(
                 [DeleteRecordsPartition(index: 0, key: self.key, offset: offset)],
-                until: coordinatorManager.context.loop.now + coordinatorManager.context.brokerSettings.duration("request.timeout.ms"),
+                until: coordinatorManager.context.loop.now
+                    + coordinatorManager.context.brokerSettings.duration("request.timeout.ms"),
                 for: LoopBound(operation, on: coordinatorManager.context.loop))
         }
     }

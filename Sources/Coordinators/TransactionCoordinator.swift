@@ -35,9 +35,11 @@ package final class TransactionCoordinator: Coordinator {
         self.coordinatorManager = coordinatorManager
         key = partition.key
         runtime = CoordinatorRuntime(
-            partition, epoch: epoch, writeTimeout: coordinatorManager.context.brokerSettings.duration("request.timeout.ms")
+            partition, epoch: epoch,
+            writeTimeout: coordinatorManager.context.brokerSettings.duration("request.timeout.ms")
         ) { .error($0) }
-        stateMachine = TransactionCoordinatorShard(settings: coordinatorManager.transactions.settings)
+        stateMachine = TransactionCoordinatorShard(
+            settings: coordinatorManager.transactions.settings)
     }
 
     var epoch: LeaderEpoch { runtime.log.epoch }
@@ -90,15 +92,20 @@ package final class TransactionCoordinator: Coordinator {
     ///
     /// - Parameter isPatient: Whether the request waits for a completing transaction to finish.
     func handle(
-        _ id: Identifier, waitsForCompletion: Bool = true, _ respond: @escaping (TransactionReply) -> Void,
-        _ operation: @escaping (inout TransactionCoordinatorShard, RequestTicket, Timestamp) -> [TransactionEffect]
+        _ id: Identifier, waitsForCompletion: Bool = true,
+        _ respond: @escaping (TransactionReply) -> Void,
+        _ operation:
+            @escaping (inout TransactionCoordinatorShard, RequestTicket, Timestamp) ->
+            [TransactionEffect]
     ) {
         guard let ticket = runtime.register(id, respond) else { return }
         let begin = { [weak self] in
             guard let self else { return }
             self.perform(operation(&self.stateMachine, ticket, self.context.loop.wallTime))
         }
-        guard waitsForCompletion, held[id] != nil || stateMachine.isCompleting(id) else { return begin() }
+        guard waitsForCompletion, held[id] != nil || stateMachine.isCompleting(id) else {
+            return begin()
+        }
         let deadline = context.loop.now + Self.markerTimeout
         held[id, default: []].append(HeldRequest(deadline: deadline, begin: begin))
         context.loop.scheduleTimer(at: deadline) { [weak self] in self?.resumeHeldRequests(id) }
@@ -107,7 +114,9 @@ package final class TransactionCoordinator: Coordinator {
     /// Resumes the held requests for `id` if its transaction has completed or their wait has timed out.
     private func resumeHeldRequests(_ id: Identifier) {
         while runtime.isActive, let next = held[id]?.first {
-            guard !stateMachine.isCompleting(id) || next.deadline <= context.loop.now else { return }
+            guard !stateMachine.isCompleting(id) || next.deadline <= context.loop.now else {
+                return
+            }
             held[id]?.removeFirst()
             next.begin()
         }
@@ -124,7 +133,9 @@ package final class TransactionCoordinator: Coordinator {
         _ id: Identifier, fresh: ProducerID? = nil,
         _ respond: @escaping @Sendable (TransactionReply) -> Void,
         _ operation:
-            @escaping @Sendable (inout TransactionCoordinatorShard, ProducerID?, RequestTicket, Timestamp) ->
+            @escaping @Sendable (
+                inout TransactionCoordinatorShard, ProducerID?, RequestTicket, Timestamp
+            ) ->
             [TransactionEffect]
     ) {
         handle(id) { [weak self] reply in
@@ -165,13 +176,15 @@ package final class TransactionCoordinator: Coordinator {
             switch effect {
             case .reply(let ticket, let reply): respondFromMemory(ticket, reply)
             case .write(let changes, let pendingReply): write(changes, pendingReply)
-            case .writeMarkers(let order): coordinatorManager.transactions.markers.send(order, for: self)
+            case .writeMarkers(let order):
+                coordinatorManager.transactions.markers.send(order, for: self)
             }
         }
         runtime.arm(at: stateMachine.nextDeadline) { [weak self] in
             guard let self, self.runtime.isActive else { return }
             self.perform(
-                self.stateMachine.timePassed(now: self.context.loop.now, time: self.context.loop.wallTime))
+                self.stateMachine.timePassed(
+                    now: self.context.loop.now, time: self.context.loop.wallTime))
         }
     }
 
@@ -180,7 +193,9 @@ package final class TransactionCoordinator: Coordinator {
     /// replaced coordinator cannot commit. Transactions thus keep working without a controller.
     private func respondFromMemory(_ ticket: RequestTicket, _ reply: TransactionReply) {
         guard !hasValidLease else { return runtime.completeWhenCommitted(ticket, reply) }
-        if let id = runtime.requestKey(of: ticket), let write = stateMachine.confirmOwnership(id, ticket, reply) {
+        if let id = runtime.requestKey(of: ticket),
+            let write = stateMachine.confirmOwnership(id, ticket, reply)
+        {
             return perform([write])
         }
         whenLeaseIsValid { [weak self] error in
@@ -196,7 +211,9 @@ package final class TransactionCoordinator: Coordinator {
             stateMachine.appended(changes)
             for change in changes {
                 runtime.commits.recordWrite(change.id, upTo: required)
-                guard held[change.id] != nil, !stateMachine.isCompleting(change.id) else { continue }
+                guard held[change.id] != nil, !stateMachine.isCompleting(change.id) else {
+                    continue
+                }
                 context.loop.atEndOfTurn { [weak self] in self?.resumeHeldRequests(change.id) }
             }
             if let pendingReply {
@@ -214,7 +231,9 @@ package final class TransactionCoordinator: Coordinator {
                 .warn, "transactionWriteFailed", peer: "\(key.partition)",
                 ["id": changes[0].id, "cause": error.code.name])
             stateMachine.failed(changes, now: context.loop.now)
-            if let pendingReply { runtime.complete(pendingReply.ticket, pendingReply.reply, unless: error.code) }
+            if let pendingReply {
+                runtime.complete(pendingReply.ticket, pendingReply.reply, unless: error.code)
+            }
         }
     }
 

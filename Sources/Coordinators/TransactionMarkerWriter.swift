@@ -45,7 +45,8 @@ package enum TransactionMarkerWriter {
         operation.finished(rejected)
         appender.produce(
             parts, .all, version: versions.upperBound,
-            deadline: appender.context.loop.now + appender.context.brokerSettings.duration("request.timeout.ms"),
+            deadline: appender.context.loop.now
+                + appender.context.brokerSettings.duration("request.timeout.ms"),
             for: operation)
     }
 

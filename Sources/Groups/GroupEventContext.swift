@@ -27,15 +27,20 @@ struct GroupEventContext {
     private(set) var hasWritten = false
 
     mutating func write(
-        _ records: [GroupRecord], by producer: TransactionalOffsetProducer? = nil, then: GroupWriteCompletion = .nothing
+        _ records: [GroupRecord], by producer: TransactionalOffsetProducer? = nil,
+        then: GroupWriteCompletion = .nothing
     ) {
         hasWritten = true
         effects.append(.write(records, by: producer, then: then))
     }
 
-    mutating func computeTarget(_ group: Identifier) { effects.append(.computeTarget(group: group)) }
+    mutating func computeTarget(_ group: Identifier) {
+        effects.append(.computeTarget(group: group))
+    }
 
-    mutating func changeShareState(_ task: ShareStateTask) { effects.append(.changeShareState(task)) }
+    mutating func changeShareState(_ task: ShareStateTask) {
+        effects.append(.changeShareState(task))
+    }
 
     mutating func resolve(_ group: Identifier) { effects.append(.resolve(group: group)) }
 
@@ -91,9 +96,10 @@ enum GroupTimer: Hashable, Sendable {
 extension UUID {
     /// The UUID in the format of Java's `UUID.toString()`: 36 characters, grouped 8-4-4-4-12.
     var hexText: String {
-        let digits = [high, low].flatMap { half in
-            (0..<16).map { half >> UInt64(60 - 4 * $0) & 0xf }
-        }.map { String($0, radix: 16) }.joined()
+        let digits = [high, low].map { (half: UInt64) -> String in
+            let digits = String(half, radix: 16)
+            return String(repeating: "0", count: 16 - digits.count) + digits
+        }.joined()
         var text = ""
         for (index, digit) in digits.enumerated() {
             if [8, 12, 16, 20].contains(index) { text.append("-") }

@@ -64,17 +64,24 @@ package final class PartitionGauges {
         lag.set(fetcherManager.fetchers.values.map(\.maxLag).max() ?? 0)
         if replicaManager.context.index == 0 {
             // Only the first shard reports the node-wide gauges.
-            let (budget, partialFrames) = (replicaManager.context.node.requestBudget, replicaManager.context.node.partialFrameBudget)
+            let (budget, partialFrames) = (
+                replicaManager.context.node.requestBudget,
+                replicaManager.context.node.partialFrameBudget
+            )
             let used = budget.used
             requestBytes.set(Int64(used + partialFrames.used))
             let failed = replicaManager.storage.directories.filter(\.isOffline)
             offlineDirectories.set(Int64(failed.count))
             requestBytesLeft.set(Int64(max(0, budget.limit - used)))
-            let responses = [replicaManager.context.node.responseBudget, replicaManager.context.node.controllerResponseBudget]
+            let responses = [
+                replicaManager.context.node.responseBudget,
+                replicaManager.context.node.controllerResponseBudget,
+            ]
             responseBytes.set(Int64(responses.reduce(0) { $0 + $1.used }))
             responsesWaiting.set(Int64(responses.reduce(0) { $0 + $1.waitingCount }))
         }
-        replicaManager.context.metrics.sessionPartitions.set(Int64(fetchSessions.sessions.partitionCount))
+        replicaManager.context.metrics.sessionPartitions.set(
+            Int64(fetchSessions.sessions.partitionCount))
         if round % Self.roundsBetweenSizes == 0 { updateLogSizes(replicaManager) }
         round += 1
     }
@@ -82,7 +89,8 @@ package final class PartitionGauges {
     private func updateLogSizes(_ replicaManager: ReplicaManager) {
         for (key, size) in sizes where replicaManager.partitions[key] == nil {
             registry.retire(
-                size.cell, of: MetricCatalog.logSize, size.name.topic.text, "\(size.name.partition)")
+                size.cell, of: MetricCatalog.logSize, size.name.topic.text, "\(size.name.partition)"
+            )
             sizes[key] = nil
         }
         for (key, partition) in replicaManager.partitions {
@@ -109,7 +117,9 @@ package final class PartitionGauges {
             guard let leader = partition.leader else { return }
             let inSync = leader.inSyncReplicas.count
             leaders += 1
-            if inSync < leader.replicas.count, inSync < leader.replicas.count - partition.addingReplicaCount {
+            if inSync < leader.replicas.count,
+                inSync < leader.replicas.count - partition.addingReplicaCount
+            {
                 underReplicated += 1
             }
             if inSync < leader.effectiveMinInSync { underMinISR += 1 }

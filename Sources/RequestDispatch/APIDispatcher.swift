@@ -19,7 +19,9 @@ package final class APIDispatcher: RequestHandler {
     }
 
     /// Runs the handler of an exchange's API.
-    package func dispatch(_ context: RequestContext, connection: ClientConnection?) throws(RequestError) {
+    package func dispatch(_ context: RequestContext, connection: ClientConnection?)
+        throws(RequestError)
+    {
         let header = context.header
         guard let entry = table.entry(header.apiKey, on: listener.kind) else {
             // ApiVersions gets a response in every version, so only other APIs can fail here.
@@ -33,7 +35,8 @@ package final class APIDispatcher: RequestHandler {
         if header.apiKey != .fetch {
             // ApiVersions can arrive in any version. The metrics count all unsupported versions as -1.
             let isSupported = entry.versions.contains(header.requestApiVersion)
-            metrics.requestStarted(header.apiKey, version: isSupported ? header.requestApiVersion : -1)
+            metrics.requestStarted(
+                header.apiKey, version: isSupported ? header.requestApiVersion : -1)
             connection?.completeParkedFetches()
         }
         do throws(DecodeError) {

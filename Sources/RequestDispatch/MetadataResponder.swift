@@ -50,9 +50,12 @@ package final class MetadataResponder {
                 connection.recordTopicUse(TopicID(topic.topicID))
             }
         }
-        let leaders = shard.context.node.disconnectedLeaders.current(at: shard.context.loop.now).filter { leader in
-            response.topics.contains { $0.partitions.contains { $0.leaderID == leader.rawValue } }
-        }
+        let leaders = shard.context.node.disconnectedLeaders.current(at: shard.context.loop.now)
+            .filter { leader in
+                response.topics.contains {
+                    $0.partitions.contains { $0.leaderID == leader.rawValue }
+                }
+            }
         guard !leaders.isEmpty, held.count < Self.heldMax else {
             scope.context.respond(response)
             return
@@ -77,14 +80,17 @@ package final class MetadataResponder {
     }
 
     private func scheduleCheck() {
-        shard.context.loop.scheduleTimer(at: shard.context.loop.now + Self.checkInterval) { self.check() }
+        shard.context.loop.scheduleTimer(at: shard.context.loop.now + Self.checkInterval) {
+            self.check()
+        }
     }
 
     private func check() {
         // The controller fences a broker and moves its partitions in one batch of records.
-        let undecided = shard.context.node.disconnectedLeaders.current(at: shard.context.loop.now).filter {
-            shard.context.image.broker($0)?.isFenced == false
-        }
+        let undecided = shard.context.node.disconnectedLeaders.current(at: shard.context.loop.now)
+            .filter {
+                shard.context.image.broker($0)?.isFenced == false
+            }
         let ready = held.filter { $0.leaders.isDisjoint(with: undecided) }
         held.removeAll { $0.leaders.isDisjoint(with: undecided) }
         if !held.isEmpty { scheduleCheck() }

@@ -37,7 +37,9 @@ package struct RequestScope {
     package func request<Request: RequestMessage>(
         _ type: Request.Type = Request.self
     ) throws(DecodeError) -> Request {
-        if let authorizedRequest, let authorized = authorizedRequest as? Request { return authorized }
+        if let authorizedRequest, let authorized = authorizedRequest as? Request {
+            return authorized
+        }
         // Each entry takes at least one byte, so a small body cannot reach a limit on entries.
         guard context.body.count > RequestEntryLimits.comparedMax else {
             var reader = ByteReader(context.body)
@@ -55,7 +57,8 @@ extension RequestScope {
     package func charge(entries count: Int) {
         // The connection subtracts the exchange's charge with the response, so both are raised or neither is.
         guard count > RequestEntryLimits.unchargedMax, let connection else { return }
-        connection.inFlightBytes += context.raiseEntryBytes(to: count * RequestEntryLimits.memoryPerEntry)
+        connection.inFlightBytes += context.raiseEntryBytes(
+            to: count * RequestEntryLimits.memoryPerEntry)
     }
 
     /// Returns `entries` without those that repeat a key more than `RequestEntryLimits.repeatsMax` times.

@@ -80,7 +80,9 @@ extension Shard: MetadataListener {
         fetcherManager.brokerRegistered()
     }
 
-    package func handleAlterPartitionOutcome(_ proposal: ISRProposal, _ outcome: AlterPartitionOutcome) {
+    package func handleAlterPartitionOutcome(
+        _ proposal: ISRProposal, _ outcome: AlterPartitionOutcome
+    ) {
         replicaManager.handleAlterPartitionOutcome(proposal, outcome)
     }
 
@@ -88,7 +90,9 @@ extension Shard: MetadataListener {
         replicaManager.isolationChanged(to: status)
     }
 
-    package func refreshClients(of topics: Set<TopicID>, movedFrom leader: BrokerID, at time: Instant) {
+    package func refreshClients(
+        of topics: Set<TopicID>, movedFrom leader: BrokerID, at time: Instant
+    ) {
         connectionManager.clientRefresher.refreshClients(of: topics, movedFrom: leader, at: time)
     }
 }

@@ -67,9 +67,11 @@ package final class Shard {
     }
 
     /// Connects the shard to the control plane. Both arguments must refer to the same object.
-    package func connect(to controlPlane: LoopBound<ControlPlane>, as controlPlane: LoopBound<any ControlPlaneClient>) {
+    package func connect(
+        to controlPlane: LoopBound<ControlPlane>, as client: LoopBound<any ControlPlaneClient>
+    ) {
         self.controlPlane = controlPlane
-        context.controlPlane = controlPlane
+        context.controlPlane = client
     }
 
     /// Starts the periodic update of this loop's liveness and gauges.

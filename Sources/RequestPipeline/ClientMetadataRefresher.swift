@@ -41,7 +41,9 @@ package final class ClientMetadataRefresher {
     package func removeAll() { connections = [:] }
 
     /// Starts a refresh for the clients of `topics`, in which `leader` lost partitions at `time`.
-    package func refreshClients(of topics: Set<TopicID>, movedFrom leader: BrokerID, at time: Instant) {
+    package func refreshClients(
+        of topics: Set<TopicID>, movedFrom leader: BrokerID, at time: Instant
+    ) {
         guard context.brokerSettings.flag("failover.client.disconnect.enable") else { return }
         let affected = connections.filter {
             $0.value.identity.software.isLibrdkafka
@@ -56,7 +58,9 @@ package final class ClientMetadataRefresher {
                 "cause": "Clients may still be waiting for that broker. A disconnect makes them "
                     + "refresh their metadata (failover.client.disconnect.enable).",
             ])
-        context.loop.scheduleTimer(at: context.loop.now + Self.idleTimeout) { self.closeIdle(affected) }
+        context.loop.scheduleTimer(at: context.loop.now + Self.idleTimeout) {
+            self.closeIdle(affected)
+        }
     }
 
     private func closeIdle(_ registrations: [UInt64]) {
@@ -74,7 +78,9 @@ extension ClientConnection {
     /// Records that the client produces to, consumes from or has requested metadata for `topic`.
     package func recordTopicUse(_ topic: TopicID) {
         usage.add(topic)
-        if usage.registration == nil, !isClosed { server.connectionManager.clientRefresher.register(self) }
+        if usage.registration == nil, !isClosed {
+            server.connectionManager.clientRefresher.register(self)
+        }
     }
 }
 

@@ -10,10 +10,13 @@ internal import Telemetry
 
 extension ConnectionManager {
     /// Returns the credentials, token keys and current time that the SASL server needs to verify a client.
-    func authenticationContext(of authConfig: NodeAuthConfig.ListenerAuthConfig) -> SASLServerContext {
+    func authenticationContext(of authConfig: NodeAuthConfig.ListenerAuthConfig)
+        -> SASLServerContext
+    {
         SASLServerContext(
             credential: { [self] in credential($0) ?? fakeCredential(for: $0) },
-            tokenKeys: authConfig.keys?.keys(at: context.loop.now) ?? JWKS(), now: context.loop.wallTime)
+            tokenKeys: authConfig.keys?.keys(at: context.loop.now) ?? JWKS(),
+            now: context.loop.wallTime)
     }
 
     private func credential(_ name: ScramLookupKey) -> ScramCredential? {
@@ -37,7 +40,8 @@ extension ConnectionManager {
                         principal: $0.owner, expiry: $0.expiry, isTokenAuthenticated: true))
             }
         } catch {
-            context.node.log.write(.error, "tokenAuthenticationFailed", peer: "tokens", ["cause": error])
+            context.node.log.write(
+                .error, "tokenAuthenticationFailed", peer: "tokens", ["cause": error])
             return nil
         }
     }

@@ -12,7 +12,8 @@ package final class ConnectionManager {
     package var credentials = ScramCredentials()
     package private(set) lazy var clientRefresher = ClientMetadataRefresher(context)
     private(set) lazy var provisionalConnections = ProvisionalConnections(
-        loop: context.loop, descriptorLimit: context.node.descriptorLimit, loopCount: context.node.world.dataLoops.count)
+        loop: context.loop, descriptorLimit: context.node.descriptorLimit,
+        loopCount: context.node.world.dataLoops.count)
 
     package init(context: ShardContext) { self.context = context }
 
@@ -49,7 +50,8 @@ package final class ConnectionManager {
             && context.node.world.transport.descriptorPressure >= .rejectingClients
         let address = PeerAddress.host(of: connection.peer)
         let cause: ConnectionRejection? =
-            usesDescriptorReserve ? .descriptors : connectionRejection(ofConnectionFrom: address, by: listener)
+            usesDescriptorReserve
+            ? .descriptors : connectionRejection(ofConnectionFrom: address, by: listener)
         guard let rejection = cause else { return makeHandler() }
         guard mayBeBroker, provisionalConnections.reserveSlot() else {
             recordRejection(rejection, of: connection.peer, by: listener)
@@ -57,7 +59,8 @@ package final class ConnectionManager {
         }
         let handler = makeHandler()
         provisionalConnections.add(
-            handler, reason: rejection, isEncrypted: context.node.security.tls(of: listener.name) != nil)
+            handler, reason: rejection,
+            isEncrypted: context.node.security.tls(of: listener.name) != nil)
         return handler
     }
 

@@ -82,7 +82,8 @@ final class ProvisionalConnections {
     func reject(_ connection: ClientConnection) {
         guard let entry = takeEntry(of: connection) else { return }
         let server = connection.server
-        server.connectionManager.recordRejection(entry.reason, of: connection.peer, by: server.listener)
+        server.connectionManager.recordRejection(
+            entry.reason, of: connection.peer, by: server.listener)
         connection.close()
     }
 

@@ -69,8 +69,10 @@ package final class RequestDispatcher {
             RequestContext(
                 header: header, body: body, frame: frame, listener: listener,
                 peer: connection.peer, principal: try connection.principal(),
-                isTokenAuthenticated: connection.identity.isTokenAuthenticated, receivedAt: context.loop.now,
-                origin: origin, budget: budget, responseBudget: responseBudget, reservation: reservation),
+                isTokenAuthenticated: connection.identity.isTokenAuthenticated,
+                receivedAt: context.loop.now,
+                origin: origin, budget: budget, responseBudget: responseBudget,
+                reservation: reservation),
             connection: connection)
     }
 
@@ -104,7 +106,9 @@ package final class RequestDispatcher {
         }
         if let broker = connection.heartbeatSender {
             let wasClosed = reason == .closedByPeer
-            context.controlPlane?.run { $0.heartbeatConnectionLost(by: broker, wasClosed: wasClosed) }
+            context.controlPlane?.run {
+                $0.heartbeatConnectionLost(by: broker, wasClosed: wasClosed)
+            }
         }
         switch reason {
         case .invalidFrame(let length):
@@ -113,7 +117,8 @@ package final class RequestDispatcher {
                 .warn, "invalidFrame", peer: PeerAddress.host(of: connection.peer),
                 [
                     "peer": connection.peer, "listener": listener.name, "length": length,
-                    "cause": InvalidFrameDiagnosis.likelyCause(length, beforeAuthentication: connection.isUnauthenticated),
+                    "cause": InvalidFrameDiagnosis.likelyCause(
+                        length, beforeAuthentication: connection.isUnauthenticated),
                 ])
         case .failed(let error) where error.kind == .insecure:
             listenerMetrics.connectionRejected(.tlsHandshake)
@@ -131,7 +136,8 @@ enum InvalidFrameDiagnosis {
     /// Returns the likely cause of the invalid `length`.
     ///
     /// - Parameter isUnauthenticated: True if the listener requires authentication and the client has not authenticated yet.
-    static func likelyCause(_ length: Int64, beforeAuthentication isUnauthenticated: Bool) -> String {
+    static func likelyCause(_ length: Int64, beforeAuthentication isUnauthenticated: Bool) -> String
+    {
         let bytes = (0..<4).map { UInt8(truncatingIfNeeded: length >> (24 - 8 * $0)) }
         if bytes[0] == 0x16, bytes[1] == 0x03 {
             return "The client sent a TLS hello, but this listener is PLAINTEXT. "
@@ -161,7 +167,8 @@ extension RequestError {
         case .unmappedSubject(let subject):
             "No rule in ssl.principal.mapping.rules matches the certificate subject \(subject)."
         case .unknownAPI(let key): "unknown API key \(key)"
-        case .unsupportedRequest(let api, let version): "This listener does not support \(api) v\(version)."
+        case .unsupportedRequest(let api, let version):
+            "This listener does not support \(api) v\(version)."
         }
     }
 }

@@ -14,7 +14,8 @@ package struct PartitionAcknowledgements: Sendable {
     package init(_ key: PartitionKey, _ batches: [AcknowledgementBatch], mayRenew: Bool) {
         self.key = key
         let acknowledgements = ShareAcknowledgement(batches)
-        self.acknowledgements = acknowledgements?.isRenewal == true && !mayRenew ? nil : acknowledgements
+        self.acknowledgements =
+            acknowledgements?.isRenewal == true && !mayRenew ? nil : acknowledgements
     }
 }
 
@@ -22,7 +23,8 @@ extension SharePartitionManager {
     /// Applies a member's acknowledgements to the partitions that this broker leads. `done` runs on this loop once they
     /// are persisted, with one result per partition.
     package func acknowledge(
-        _ entries: [PartitionAcknowledgements], by member: ShareSessionKey, _ access: RequestAuthorizer?,
+        _ entries: [PartitionAcknowledgements], by member: ShareSessionKey,
+        _ access: RequestAuthorizer?,
         _ done: @escaping ([SharePartitionResult]) -> Void
     ) {
         let collector = ResultCollector<SharePartitionResult>(count: entries.count, finish: done)
@@ -43,7 +45,8 @@ extension SharePartitionManager {
     }
 
     /// Returns an error if the partition is unknown or the member is not authorized to read it, or else nil.
-    package func shareAccessError(of key: PartitionKey, _ access: RequestAuthorizer?) -> ErrorCode? {
+    package func shareAccessError(of key: PartitionKey, _ access: RequestAuthorizer?) -> ErrorCode?
+    {
         guard let topic = context.image.topic(key.topicID) else { return .unknownTopicId }
         guard access?.authorize(.read, .topic, topic.name) != false else {
             return .topicAuthorizationFailed

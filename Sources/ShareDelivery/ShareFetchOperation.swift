@@ -13,7 +13,8 @@ package struct ShareFetchParams: Sendable {
     package let deadline: Instant
 
     package init(
-        member: ShareSessionKey, options: ShareAcquireParams, minBytes: Int, maxBytes: Int, deadline: Instant
+        member: ShareSessionKey, options: ShareAcquireParams, minBytes: Int, maxBytes: Int,
+        deadline: Instant
     ) {
         self.member = member
         self.options = options
@@ -64,7 +65,9 @@ package final class ShareFetchOperation: ParkedFetch {
         self.params = params
         self.finish = finish
         results = Array(repeating: SharePartitionResult(), count: keys.count)
-        let all = keys.enumerated().map { ShareFetchPartitionEntry(index: $0.offset, key: $0.element) }
+        let all = keys.enumerated().map {
+            ShareFetchPartitionEntry(index: $0.offset, key: $0.element)
+        }
         // Start with the shard that owns the first partition, to preserve the rotation of partitions.
         let byShard = homeShard.context.node.byShard(all, \.key)
         let first = byShard.firstIndex { $0.parts.first?.index == 0 } ?? 0
@@ -75,7 +78,9 @@ package final class ShareFetchOperation: ParkedFetch {
 
     package func begin() {
         if params.deadline <= homeShard.context.loop.now { isOverdue = true }
-        guard !parts.isEmpty, params.options.recordsMax > 0, params.maxBytes > 0 else { return complete() }
+        guard !parts.isEmpty, params.options.recordsMax > 0, params.maxBytes > 0 else {
+            return complete()
+        }
         startRound()
     }
 
@@ -144,12 +149,16 @@ package final class ShareFetchOperation: ParkedFetch {
         watches = []
         if timer == nil {
             // The capture is strong, because nothing else retains a parked fetch.
-            timer = homeShard.context.loop.scheduleTimer(at: params.deadline) { self.deadlineReached() }
+            timer = homeShard.context.loop.scheduleTimer(at: params.deadline) {
+                self.deadlineReached()
+            }
         }
         let boundSelf = LoopBound(self, on: homeShard.context.loop)
         let (round, group) = (round, params.member.group)
         for (shard, parts) in parts {
-            let seenChangeCount = parts.map { (key: $0.key, seenChangeCount: results[$0.index].seenChangeCount) }
+            let seenChangeCount = parts.map {
+                (key: $0.key, seenChangeCount: results[$0.index].seenChangeCount)
+            }
             homeShard.peers[shard].run { shares in
                 let watch = ShareFetchWatch(operation: boundSelf, round: round)
                 shares.watch(seenChangeCount, of: group, watch)

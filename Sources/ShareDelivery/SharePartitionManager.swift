@@ -38,19 +38,27 @@ package final class SharePartitionManager {
     // MARK: Members
 
     /// Acquires available records for a member from `parts`, in order, up to the limits in the request.
-    func acquire(_ parts: [ShareFetchPartitionEntry], _ request: ShareAcquireRequest) -> [(Int, SharePartitionResult)] {
+    func acquire(_ parts: [ShareFetchPartitionEntry], _ request: ShareAcquireRequest) -> [(
+        Int, SharePartitionResult
+    )] {
         replicaManager.resetCopyAllowance()
         var request = request
         return parts.map { part in
             guard let partition = replicaManager.partitions[part.key] else {
-                return (part.index, SharePartitionResult(rejection: replicaManager.missingPartitionResult(of: part.key)))
+                return (
+                    part.index,
+                    SharePartitionResult(
+                        rejection: replicaManager.missingPartitionResult(of: part.key))
+                )
             }
             if let rejection = partition.rejection(currentLeaderEpoch: .none) {
                 return (part.index, SharePartitionResult(rejection: rejection))
             }
             // Do not add a member without a share session, because nothing would ever remove it.
             let known = groups[request.member.group]?[part.key]
-            guard known?.has(request.member.id) == true || context.node.shareSessions.has(request.member)
+            guard
+                known?.has(request.member.id) == true
+                    || context.node.shareSessions.has(request.member)
             else {
                 var result = SharePartitionResult()
                 result.isSessionClosed = true
@@ -69,7 +77,8 @@ package final class SharePartitionManager {
 
     /// Parks a fetch. `watch` fires when a partition has changed since its `seenChangeCount` change count.
     func watch(
-        _ parts: [(key: PartitionKey, seenChangeCount: UInt64)], of group: Identifier, _ watch: ShareFetchWatch
+        _ parts: [(key: PartitionKey, seenChangeCount: UInt64)], of group: Identifier,
+        _ watch: ShareFetchWatch
     ) {
         for part in parts {
             guard let driver = groups[group]?[part.key] else { return watch.fire() }
@@ -83,7 +92,8 @@ package final class SharePartitionManager {
         _ done: @escaping (SharePartitionResult) -> Void
     ) {
         guard let partition = replicaManager.partitions[key] else {
-            return done(SharePartitionResult(rejection: replicaManager.missingPartitionResult(of: key)))
+            return done(
+                SharePartitionResult(rejection: replicaManager.missingPartitionResult(of: key)))
         }
         if let rejection = partition.rejection(currentLeaderEpoch: .none) {
             return done(SharePartitionResult(rejection: rejection))

@@ -36,7 +36,7 @@ public enum SwiftRenderer {
         }
     }
 
-    /// Generates an `ApiKey` extension with a constant and a `Facts` entry for each API, sorted by key.
+    /// Generates an `ApiKey` extension with a constant and a `Descriptor` entry for each API, sorted by key.
     public static func apiKeys(_ files: [SchemaFile]) -> String {
         let apis = files.compactMap { file in file.api.map { ($0, file.messages) } }
             .sorted { $0.0.key < $1.0.key }

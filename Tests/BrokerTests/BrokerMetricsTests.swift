@@ -68,7 +68,8 @@ struct BrokerMetricsTests {
         isAdding: Bool
     ) throws {
         try lead(isAdding: isAdding)
-        PartitionGauges(registry: node.metrics).count(shard.replicaManager, shard.fetcherManager, shard.fetchSessions)
+        PartitionGauges(registry: node.metrics).count(
+            shard.replicaManager, shard.fetcherManager, shard.fetchSessions)
         #expect(text().contains("underreplicatedpartitions \(isAdding ? 0 : 1)\n"))
     }
 
@@ -87,13 +88,16 @@ struct BrokerMetricsTests {
         gauges.count(shard.replicaManager, shard.fetcherManager, shard.fetchSessions)
         #expect(text().contains("kafka_log_log_size{topic=\"orders\",partition=\"0\"} 0\n"))
         shard.replicaManager.partitions = [:]
-        for _ in 0..<10 { gauges.count(shard.replicaManager, shard.fetcherManager, shard.fetchSessions) }
+        for _ in 0..<10 {
+            gauges.count(shard.replicaManager, shard.fetcherManager, shard.fetchSessions)
+        }
         #expect(!text().contains("kafka_log_log_size"))
     }
 
     @Test func `the cleaner gauges report the maximum over all log directories`() {
         var metrics = CleanerMetrics(registry: node.metrics, directories: directories)
-        metrics.recordCheck(in: directories[0].id, dirtiest: 0.9, longest: .seconds(7), uncleanable: 2)
+        metrics.recordCheck(
+            in: directories[0].id, dirtiest: 0.9, longest: .seconds(7), uncleanable: 2)
         metrics.recordCheck(in: directories[1].id, dirtiest: 0.1, longest: .zero, uncleanable: 0)
         #expect(text().contains("max_dirty_percent 90\n"))
         #expect(text().contains("max_compaction_delay_secs 7\n"))

@@ -41,7 +41,8 @@ struct ClosingLogsTests {
                 name, topicID: key.topicID, in: handle.path(of: name), on: disk, now: 0)
             var batch = try RecordBatchView(try VirtualReplica.batch(of: 1, from: 0))
             _ = try log.append(&batch, epoch: 0, now: 0)
-            shard.replicaManager.placement.adopt(LoadedLog(key: key, log: log, directory: handle, highWatermark: 0))
+            shard.replicaManager.placement.adopt(
+                LoadedLog(key: key, log: log, directory: handle, highWatermark: 0))
         }
         maintenance = LogMaintenanceScheduler(
             node: node, shards: [LoopBound(shard.replicaManager.maintenance, on: loop)],
@@ -76,7 +77,8 @@ struct ClosingLogsTests {
         #expect(contents.logs.count == Int(Self.count))
         for (name, path) in contents.logs {
             let log = try PartitionLog.open(
-                name, topicID: nil, in: path, history: contents.checkpointState(of: name), on: disk, now: 0)
+                name, topicID: nil, in: path, history: contents.checkpointState(of: name), on: disk,
+                now: 0)
             #expect(log.logEndOffset == 1)
             #expect(log.recoveryReport == LogRecoveryReport())
         }

@@ -47,7 +47,8 @@ private struct CompactedReplica {
         let key = PartitionKey(TopicID(UUID(high: 3, low: 4)), 0)
         let log = try PartitionLog.open(
             TopicPartition("orders", 0), topicID: key.topicID, in: "/data/orders-0",
-            configuration: shard.replicaManager.topicSettings.settings(of: "orders").log, on: disk, now: loop.wallTime)
+            configuration: shard.replicaManager.topicSettings.settings(of: "orders").log, on: disk,
+            now: loop.wallTime)
         for (key, value) in [("deleted", "old"), ("deleted", nil)] {
             try Self.append(key, value, to: log, at: loop)
             for number in 0..<20 {

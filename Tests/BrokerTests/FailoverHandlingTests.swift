@@ -108,7 +108,9 @@ struct FailoverHandlingTests {
     private let remote = TopicID(UUID(high: 7, low: 8))
     private let loop: VirtualLoop
     private let shard: Shard
-    private var logEnd: Offset? { shard.replicaManager.partitions[PartitionKey(local, 0)]?.log.logEndOffset }
+    private var logEnd: Offset? {
+        shard.replicaManager.partitions[PartitionKey(local, 0)]?.log.logEndOffset
+    }
 
     init() throws {
         let replica = try VirtualReplica(0)
@@ -242,7 +244,8 @@ struct FailoverHandlingTests {
     {
         let client = TestClient(of: shard)
         try client.produce()
-        shard.connectionManager.clientRefresher.refreshClients(of: [local], movedFrom: 3, at: loop.now)
+        shard.connectionManager.clientRefresher.refreshClients(
+            of: [local], movedFrom: 3, at: loop.now)
         try client.produce()
         #expect(!client.isClosed)
         try replicate()
@@ -260,7 +263,8 @@ struct FailoverHandlingTests {
         try clients[1].requestMetadata(of: "remote")
         try clients[2].produce(acks: 0)
         try clients[3].fetch()
-        shard.connectionManager.clientRefresher.refreshClients(of: [local], movedFrom: 3, at: loop.now)
+        shard.connectionManager.clientRefresher.refreshClients(
+            of: [local], movedFrom: 3, at: loop.now)
         try clients[3].requestMetadata(of: "local")
         loop.run(ClientMetadataRefresher.idleTimeout * 2)
         #expect(clients.map(\.isClosed) == [true, false, false, false])
@@ -274,7 +278,8 @@ struct FailoverHandlingTests {
         ]
         let clients = names.map { TestClient(of: shard, software: $0) }
         for client in clients { try client.fetch() }
-        shard.connectionManager.clientRefresher.refreshClients(of: [local], movedFrom: 3, at: loop.now)
+        shard.connectionManager.clientRefresher.refreshClients(
+            of: [local], movedFrom: 3, at: loop.now)
         loop.run(ClientMetadataRefresher.idleTimeout * 2)
         #expect(clients.map(\.isClosed) == [true, true, false, false, false])
     }

@@ -55,7 +55,8 @@ struct MovedCompactedLogTests {
         replica.loop.run(.milliseconds(100))
         let mark = "/other/orders-0/.martlet_copied.6"
         #expect(partition.directory === target && replica.disk.exists(mark))
-        replica.shard.replicaManager.maintenance.recoveryPointsWritten([partition.name: 6], in: target.id, of: 0)
+        replica.shard.replicaManager.maintenance.recoveryPointsWritten(
+            [partition.name: 6], in: target.id, of: 0)
         #expect(!replica.disk.exists(mark))
     }
 }

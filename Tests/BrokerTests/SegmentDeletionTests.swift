@@ -35,9 +35,11 @@ struct SegmentDeletionTests {
             try log.roll(now: 0)
             _ = try log.append(&batch, epoch: 0, now: 0)
         }
-        shard.replicaManager.placement.adopt(LoadedLog(key: key, log: log, directory: directory, highWatermark: 2))
+        shard.replicaManager.placement.adopt(
+            LoadedLog(key: key, log: log, directory: directory, highWatermark: 2))
         try log.advanceLogStart(to: 1)
-        shard.replicaManager.maintenance.removeSegmentsBelowStart(of: try #require(shard.replicaManager.partitions[key]))
+        shard.replicaManager.maintenance.removeSegmentsBelowStart(
+            of: try #require(shard.replicaManager.partitions[key]))
         disk.stepsUntilCrash = 0
         loop.run(.seconds(1))
         #expect(directory.isOffline)

@@ -48,7 +48,8 @@ struct LogLoadingTests {
     private func start() throws -> StartupLogLoader.Outcome {
         let recorder = OutcomeRecorder()
         StartupLogLoader(
-            node: node, shards: [LoopBound(shard.replicaManager.placement, on: loop)], directories: directories, now: 0
+            node: node, shards: [LoopBound(shard.replicaManager.placement, on: loop)],
+            directories: directories, now: 0
         ) { outcome in
             recorder.outcome.withLock { $0 = outcome }
         }.start()
@@ -101,7 +102,9 @@ struct LogLoadingTests {
         }
         if isMarked { disk.write([], to: "\(path)/.martlet_copied.21") }
         _ = try start()
-        #expect(shard.replicaManager.partitions[PartitionKey(id, 0)]?.log.logEndOffset == (isMarked ? 21 : 11))
+        #expect(
+            shard.replicaManager.partitions[PartitionKey(id, 0)]?.log.logEndOffset
+                == (isMarked ? 21 : 11))
     }
 
     /// Regression test for simulation seed 5655. After a power failure, only the second of the future replica's two
@@ -177,13 +180,17 @@ struct LogLoadingTests {
     }
 
     /// Starts with two logs for one replica, then applies metadata that assigns the replica to `directory`.
-    private func startWithDuplicateLogs(isr: [Int32], in directory: DirectoryID) throws -> Partition? {
+    private func startWithDuplicateLogs(isr: [Int32], in directory: DirectoryID) throws
+        -> Partition?
+    {
         let key = try makeDuplicateLogs()
         disk.write(
             Array("version: 0\ntopic_id: \(key.topicID)".utf8),
             to: "/other/events-0/partition.metadata")
         #expect(try start().fault == nil)
-        #expect(shard.replicaManager.maintenance.offsets(.logStart).count == 2, "Both logs keep their checkpoint entries.")
+        #expect(
+            shard.replicaManager.maintenance.offsets(.logStart).count == 2,
+            "Both logs keep their checkpoint entries.")
         try shard.applyTopic(named: "events", key.topicID, isr: isr, in: directory)
         return shard.replicaManager.partitions[key]
     }

@@ -43,7 +43,8 @@ struct VirtualReplica {
         let key = PartitionKey(TopicID(UUID(high: 3, low: 4)), 0)
         let log = try PartitionLog.open(
             TopicPartition("orders", 0), topicID: key.topicID, in: "/data/orders-0",
-            configuration: shard.replicaManager.topicSettings.settings(of: "orders").log, on: disk, now: loop.wallTime)
+            configuration: shard.replicaManager.topicSettings.settings(of: "orders").log, on: disk,
+            now: loop.wallTime)
         for number in 0..<count { try Self.append(number, to: log) }
         try log.flush()
         log.recoveryPointWritten(log.recoveryPoint)

@@ -96,7 +96,8 @@ enum ModuleLayers {
     /// The toolchain modules and the modules that may import them. The generator and its plugin run only at build time.
     static let system: [String: Set<String>] = [
         "Synchronization": [
-            "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore", "LogManager",
+            "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
+            "LogManager",
             "RequestPipeline", "Replicas", "Broker", "Client", "Simulation", "Tools", "martlet",
         ],
         "Glibc": ["Bytes", "Platform", "Networking", "wire-generator"],

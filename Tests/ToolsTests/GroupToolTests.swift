@@ -49,7 +49,7 @@ struct GroupToolTests {
         var group = Self.group([])
         group.history = [
             GroupRebalance(
-                began: Timestamp(1_767_225_600_000), took: .milliseconds(45_003),
+                startTime: Timestamp(1_767_225_600_000), duration: .milliseconds(45_003),
                 cause: "a member joined", member: "m-2", waitedFor: "m-1", hasTimedOut: true,
                 generation: 7, memberCount: 1)
         ]

@@ -11,7 +11,7 @@ import Testing
 struct JmxTests {
     static func page(_ text: String, at seconds: Int64 = 0) -> MetricsScrape {
         MetricsScrape(
-            lines: MetricLine.all(in: text), moment: Instant.zero + .seconds(seconds),
+            lines: MetricLine.all(in: text), instant: Instant.zero + .seconds(seconds),
             wallTime: Timestamp(1_000_000 + seconds * 1_000))
     }
 

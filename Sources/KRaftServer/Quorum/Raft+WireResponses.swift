@@ -199,7 +199,9 @@ extension FetchResponse {
 }
 
 extension FetchSnapshotResponse {
-    package init(_ response: Raft.Response.FetchSnapshotResponse, bytes: SharedBytes, version: Int16) {
+    package init(
+        _ response: Raft.Response.FetchSnapshotResponse, bytes: SharedBytes, version: Int16
+    ) {
         self.init()
         guard response.error != .inconsistentClusterId else {
             errorCode = response.error

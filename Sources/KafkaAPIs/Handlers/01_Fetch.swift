@@ -150,7 +150,8 @@ enum FetchHandler {
 
     /// Sends the response and returns the client's throttle time.
     private static func respond(
-        _ context: RequestContext, _ shard: Shard, _ use: FetchContext, _ results: [FetchPartitionResult],
+        _ context: RequestContext, _ shard: Shard, _ use: FetchContext,
+        _ results: [FetchPartitionResult],
         isFollower: Bool
     ) -> Duration {
         var leaders = LeaderEndpoints(image: shard.context.image, listener: context.listener.name)
@@ -161,7 +162,9 @@ enum FetchHandler {
             leaders.add(result.currentLeader)
             topics.add(result, of: target.key)
         }
-        for topic in topics.list { shard.fetchSessions.recordFetchMetrics(topic, isFollower: isFollower) }
+        for topic in topics.list {
+            shard.fetchSessions.recordFetchMetrics(topic, isFollower: isFollower)
+        }
         let throttleTime =
             isFollower
             ? .zero

@@ -50,7 +50,8 @@ enum ListOffsetsHandler {
             }
         }
         let context = scope.context
-        PartitionQuery.run(on: shard.replicaManager, items, readsHighWatermark: !reader.isFollower) { lookup in
+        PartitionQuery.run(on: shard.replicaManager, items, readsHighWatermark: !reader.isFollower)
+        { lookup in
             PartitionLookupResult(
                 index: lookup.index,
                 error: lookup.isDuplicate ? .invalidRequest : .unknownTopicOrPartition)

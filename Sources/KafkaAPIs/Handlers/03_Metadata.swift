@@ -59,12 +59,15 @@ enum MetadataHandler {
     ) -> (names: [Identifier], denied: [Identifier: ErrorCode]) {
         // Before v4 a request cannot disable auto-creation.
         guard version < 4 || request.allowAutoTopicCreation else { return ([], [:]) }
-        guard shard.context.brokerSettings.flag("auto.create.topics.enable") else { return ([], [:]) }
+        guard shard.context.brokerSettings.flag("auto.create.topics.enable") else {
+            return ([], [:])
+        }
         var names: [Identifier] = []
         var denied: [Identifier: ErrorCode] = [:]
         var seen: Set<Identifier> = []
         for topic in request.topics ?? [] {
-            guard let name = topic.name, !name.isEmpty, shard.context.image.topicID(named: name) == nil,
+            guard let name = topic.name, !name.isEmpty,
+                shard.context.image.topicID(named: name) == nil,
                 seen.insert(name).inserted, access.canSee(.topic, name)
             else { continue }
             if let access, !access.isAllowed(.create), !access.authorize(.create, .topic, name) {
@@ -77,7 +80,8 @@ enum MetadataHandler {
     }
 
     private static func response(
-        _ request: MetadataRequest, _ context: RequestContext, _ shard: Shard, _ access: RequestAuthorizer?,
+        _ request: MetadataRequest, _ context: RequestContext, _ shard: Shard,
+        _ access: RequestAuthorizer?,
         _ failures: [Identifier: ErrorCode]
     ) -> MetadataResponse {
         let listener = context.listener.name
@@ -156,7 +160,9 @@ private struct TopicMetadataBuilder {
             failures[name]
             ?? (TopicNameValidator.validationError(in: name) == nil
                 ? .unknownTopicOrPartition : .invalidTopicException)
-        if includesOperations { missing.topicAuthorizedOperations = access.operations(onTopic: name) }
+        if includesOperations {
+            missing.topicAuthorizedOperations = access.operations(onTopic: name)
+        }
         missing.isInternal = InternalTopics.contains(name)
         return missing
     }

@@ -62,7 +62,9 @@ enum FindCoordinatorHandler {
     private static func leader(of key: Identifier, in topic: Identifier, _ shard: Shard)
         -> BrokerID?
     {
-        shard.context.image.coordinatorPartition(of: key, in: topic).flatMap { shard.context.image.partition($0)?.leader }
+        shard.context.image.coordinatorPartition(of: key, in: topic).flatMap {
+            shard.context.image.partition($0)?.leader
+        }
     }
 
     private static func response(
@@ -107,7 +109,10 @@ enum FindCoordinatorHandler {
             found.errorCode = .coordinatorNotAvailable
             return found
         }
-        guard leader != shard.context.nodeID || shard.context.node.lease.isRenewing(at: shard.context.loop.now) else {
+        guard
+            leader != shard.context.nodeID
+                || shard.context.node.lease.isRenewing(at: shard.context.loop.now)
+        else {
             found.errorCode = .coordinatorNotAvailable
             found.errorMessage =
                 "This broker has lost contact with the controller and may no longer be the "

@@ -24,7 +24,9 @@ enum DescribeGroupsHandler {
         let groups = scope.limitingRepeats(wire.groups)
         let wantsHistory = GroupHistory.isRequested(by: wire.unknownTaggedFields)
         let access = scope.access
-        GroupCoordinatorQuery<DescribeGroupsResponse.DescribedGroup>.run(on: scope.shard.coordinatorManager, groups) {
+        GroupCoordinatorQuery<DescribeGroupsResponse.DescribedGroup>.run(
+            on: scope.shard.coordinatorManager, groups
+        ) {
             index, error in
             var described = DescribeGroupsResponse.DescribedGroup()
             described.groupID = groups[index]
@@ -37,7 +39,8 @@ enum DescribeGroupsHandler {
                 described.groupID = group
                 described.errorCode = error
                 if error == .none {
-                    described.populate(coordinator.stateMachine.describeClassic(group), context.version)
+                    described.populate(
+                        coordinator.stateMachine.describeClassic(group), context.version)
                     if wire.includeAuthorizedOperations {
                         described.authorizedOperations = access.operations(onGroup: group)
                     }
@@ -53,7 +56,9 @@ enum DescribeGroupsHandler {
         }
     }
 
-    fileprivate static func groupNotFoundError(_ group: Identifier, _ version: Int16) -> (ErrorCode, String?) {
+    fileprivate static func groupNotFoundError(_ group: Identifier, _ version: Int16) -> (
+        ErrorCode, String?
+    ) {
         guard version >= groupNotFoundFrom else { return (.none, nil) }
         return (.groupIdNotFound, "Group \(group) not found.")
     }

@@ -18,7 +18,8 @@ enum ListGroupsHandler {
         let context = scope.context
         // DESCRIBE on the cluster allows listing every group.
         let access = scope.access?.isAllowed(.describe) == true ? nil : scope.access
-        let collector = GroupListingCollector(pendingCount: scope.shard.peers.count) { error, groups in
+        let collector = GroupListingCollector(pendingCount: scope.shard.peers.count) {
+            error, groups in
             context.respond(response(error, groups, wire))
         }
         let bound = LoopBound(collector, on: scope.shard.context.loop)
@@ -29,7 +30,9 @@ enum ListGroupsHandler {
                 for coordinator in shard.coordinatorManager.coordinatorsInOrder {
                     switch coordinator.rejection {
                     case nil:
-                        groups += coordinator.stateMachine.listing.filter { access.canSee(.group, $0.id) }
+                        groups += coordinator.stateMachine.listing.filter {
+                            access.canSee(.group, $0.id)
+                        }
                     case .coordinatorLoadInProgress?: error = .coordinatorLoadInProgress
                     default: break
                     }

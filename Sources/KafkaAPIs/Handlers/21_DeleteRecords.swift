@@ -43,7 +43,9 @@ enum DeleteRecordsHandler {
         }
         let deadline = shard.context.loop.now + .milliseconds(max(Int64(request.timeoutMs), 0))
         for (owner, parts) in shard.context.node.byShard(parts, \.key) {
-            shard.peers[owner].run { $0.replicaManager.deleteRecords(parts, until: deadline, for: bound) }
+            shard.peers[owner].run {
+                $0.replicaManager.deleteRecords(parts, until: deadline, for: bound)
+            }
         }
         for (index, outcome) in early { operation.record(index, outcome) }
     }

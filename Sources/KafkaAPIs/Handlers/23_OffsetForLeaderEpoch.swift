@@ -53,8 +53,9 @@ enum OffsetForLeaderEpochHandler {
         }
     }
 
-    private static func resolve(_ replicaManager: ReplicaManager, _ key: PartitionKey, _ lookup: PartitionLookup) -> PartitionLookupResult
-    {
+    private static func resolve(
+        _ replicaManager: ReplicaManager, _ key: PartitionKey, _ lookup: PartitionLookup
+    ) -> PartitionLookupResult {
         var result = PartitionLookupResult(index: lookup.index)
         guard let partition = replicaManager.partitions[key] else {
             result.error = replicaManager.missingPartitionResult(of: key).error

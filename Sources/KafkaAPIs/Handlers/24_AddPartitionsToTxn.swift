@@ -60,7 +60,8 @@ enum AddPartitionsToTxnHandler {
             if version < 4, InternalTopics.contains(partition.topic) {
                 return .topicAuthorizationFailed
             }
-            return shard.context.image.topic(named: partition.topic)?.partition(partition.partition) == nil
+            return shard.context.image.topic(named: partition.topic)?.partition(partition.partition)
+                == nil
                 ? .unknownTopicOrPartition : .none
         }
         guard wire.verifyOnly || errors.allSatisfy({ $0 == .none }) else {
@@ -69,9 +70,11 @@ enum AddPartitionsToTxnHandler {
         }
         let request = AddPartitionsParams(
             wire.transactionalID,
-            TransactionalProducerIdentity(ProducerID(wire.producerID), epoch: wire.producerEpoch), partitions,
+            TransactionalProducerIdentity(ProducerID(wire.producerID), epoch: wire.producerEpoch),
+            partitions,
             clientVersion: version >= 4 ? 2 : 0)
-        shard.coordinatorManager.addPartitionsToTransaction(request, verifyOnly: wire.verifyOnly, isByLeader: version >= 4, done)
+        shard.coordinatorManager.addPartitionsToTransaction(
+            request, verifyOnly: wire.verifyOnly, isByLeader: version >= 4, done)
     }
 
     private static func topics(
@@ -84,7 +87,8 @@ enum AddPartitionsToTxnHandler {
             entry.resultsByPartition = topic.partitions.map { partition in
                 var result = AddPartitionsToTxnResponse.AddPartitionsToTxnPartitionResult()
                 result.partitionIndex = partition
-                let code = (next.next() ?? .unknownServerError).downgradingProducerFenced(before: 2, in: version)
+                let code = (next.next() ?? .unknownServerError).downgradingProducerFenced(
+                    before: 2, in: version)
                 result.partitionErrorCode = code.rawValue
                 return result
             }

@@ -24,15 +24,21 @@ enum AddOffsetsToTxnHandler {
         }
         let shard = scope.shard
         shard.topicWaiter.ensureInternalTopic(InternalTopics.offsets) {
-            guard let offsetsPartition = shard.context.image.coordinatorPartition(of: wire.groupID, in: InternalTopics.offsets) else {
+            guard
+                let offsetsPartition = shard.context.image.coordinatorPartition(
+                    of: wire.groupID, in: InternalTopics.offsets)
+            else {
                 respond(.coordinatorNotAvailable)
                 return
             }
             let request = AddPartitionsParams(
                 wire.transactionalID,
-                TransactionalProducerIdentity(ProducerID(wire.producerID), epoch: wire.producerEpoch),
+                TransactionalProducerIdentity(
+                    ProducerID(wire.producerID), epoch: wire.producerEpoch),
                 [TopicPartition(InternalTopics.offsets, offsetsPartition.partition)])
-            shard.coordinatorManager.addPartitionsToTransaction(request, verifyOnly: false, isByLeader: false) { respond($0[0]) }
+            shard.coordinatorManager.addPartitionsToTransaction(
+                request, verifyOnly: false, isByLeader: false
+            ) { respond($0[0]) }
         }
     }
 }

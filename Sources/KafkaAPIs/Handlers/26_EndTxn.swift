@@ -35,7 +35,9 @@ enum EndTxnHandler {
             }
             context.respond(response)
         }
-        scope.shard.coordinatorManager.withTransactionCoordinator(request.id, onRejection: { respond(.error($0)) }) {
+        scope.shard.coordinatorManager.withTransactionCoordinator(
+            request.id, onRejection: { respond(.error($0)) }
+        ) {
             $0.handle(request.id, respond) { stateMachine, fresh, ticket, time in
                 stateMachine.end(request, newProducerID: fresh, ticket, time: time)
             }

@@ -30,14 +30,17 @@ enum TxnOffsetCommitHandler {
         let request = commit(wire, scope.shard.context.image)
         let verification = TransactionVerificationRequest(
             transactionalID: wire.transactionalID,
-            producer: TransactionalProducerIdentity(ProducerID(wire.producerID), epoch: wire.producerEpoch),
+            producer: TransactionalProducerIdentity(
+                ProducerID(wire.producerID), epoch: wire.producerEpoch),
             addsPartition: context.version >= implicitAddVersion)
-        let producer = TransactionalOffsetProducer(id: verification.producer.id, epoch: verification.producer.epoch)
+        let producer = TransactionalOffsetProducer(
+            id: verification.producer.id, epoch: verification.producer.epoch)
         @Sendable func respond(_ reply: GroupReply) { context.respond(response(reply, wire)) }
         @Sendable func reject(_ error: ErrorCode) {
             respond(.error(clientError(error, to: context.version)))
         }
-        scope.shard.coordinatorManager.withGroupCoordinator(request.groupID, onRejection: reject) { coordinator in
+        scope.shard.coordinatorManager.withGroupCoordinator(request.groupID, onRejection: reject) {
+            coordinator in
             coordinator.verifyTransaction(verification) { error in
                 guard error == .none else {
                     reject(error)

@@ -131,7 +131,8 @@ extension DescribeConfigsHandler.NodeConfigView {
     /// Creates the view of a broker's shard.
     init(_ shard: Shard) {
         self.init(
-            nodeID: shard.context.nodeID, image: shard.context.image, settings: shard.context.brokerSettings,
+            nodeID: shard.context.nodeID, image: shard.context.image,
+            settings: shard.context.brokerSettings,
             logging: shard.context.node.logging)
     }
 

@@ -51,7 +51,9 @@ enum AlterReplicaLogDirsHandler {
     }
 
     private static func prefer(_ move: Move, in storage: BrokerStorage) {
-        guard let target = move.target, TopicNameValidator.validationError(in: move.name.topic) == nil else { return }
+        guard let target = move.target,
+            TopicNameValidator.validationError(in: move.name.topic) == nil
+        else { return }
         storage.prefer(target, for: move.name)
     }
 

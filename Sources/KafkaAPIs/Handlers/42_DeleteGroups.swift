@@ -12,7 +12,8 @@ enum DeleteGroupsHandler {
         let wire: DeleteGroupsRequest = try scope.request()
         let context = scope.context
         let groups = wire.groupsNames
-        GroupCoordinatorQuery<ErrorCode>.run(on: scope.shard.coordinatorManager, groups) { _, error in
+        GroupCoordinatorQuery<ErrorCode>.run(on: scope.shard.coordinatorManager, groups) {
+            _, error in
             error
         } query: { coordinator, index, reply in
             coordinator.handle(groups[index]) { groupReply in

@@ -55,7 +55,9 @@ enum DescribeProducersHandler {
         return limited
     }
 
-    private static func resolve(_ replicaManager: ReplicaManager, _ key: PartitionKey, _ index: Int32) -> PartitionLookupResult {
+    private static func resolve(
+        _ replicaManager: ReplicaManager, _ key: PartitionKey, _ index: Int32
+    ) -> PartitionLookupResult {
         var result = PartitionLookupResult(index: index)
         guard let partition = replicaManager.partitions[key] else {
             result.error = replicaManager.missingPartitionResult(of: key).error
@@ -69,7 +71,9 @@ enum DescribeProducersHandler {
         return result
     }
 
-    private static func producerState(_ entry: ProducerStateEntry) -> DescribeProducersResponse.ProducerState {
+    private static func producerState(_ entry: ProducerStateEntry)
+        -> DescribeProducersResponse.ProducerState
+    {
         var state = DescribeProducersResponse.ProducerState()
         state.producerID = entry.producerID.rawValue
         state.producerEpoch = Int32(entry.epoch)

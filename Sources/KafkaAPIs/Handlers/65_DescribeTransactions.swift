@@ -32,7 +32,8 @@ enum DescribeTransactionsHandler {
                 reject(.invalidRequest)
                 continue
             }
-            scope.shard.coordinatorManager.withTransactionCoordinator(id, onRejection: reject) { coordinator in
+            scope.shard.coordinatorManager.withTransactionCoordinator(id, onRejection: reject) {
+                coordinator in
                 coordinator.whenCommitted(id) { error in
                     guard error == .none else { return reject(error) }
                     guard let found = coordinator.stateMachine.transactions[id] else {

@@ -23,7 +23,8 @@ enum ConsumerGroupDescribeHandler {
         let wantsHistory = GroupHistory.isRequested(by: wire.unknownTaggedFields)
         let image = scope.shard.context.image
         let access = scope.access
-        GroupCoordinatorQuery<Group>.run(on: scope.shard.coordinatorManager, groups) { index, error in
+        GroupCoordinatorQuery<Group>.run(on: scope.shard.coordinatorManager, groups) {
+            index, error in
             var described = Group()
             described.groupID = groups[index]
             described.errorCode = error
@@ -40,7 +41,8 @@ enum ConsumerGroupDescribeHandler {
                         return reply(
                             Group(
                                 errorCode: .topicAuthorizationFailed,
-                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group))
+                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group)
+                        )
                     }
                     if wire.includeAuthorizedOperations {
                         described.authorizedOperations = access.operations(onGroup: group)

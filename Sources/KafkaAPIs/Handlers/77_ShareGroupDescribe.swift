@@ -30,7 +30,8 @@ enum ShareGroupDescribeHandler {
         let wantsHistory = GroupHistory.isRequested(by: wire.unknownTaggedFields)
         let image = scope.shard.context.image
         let access = scope.access
-        GroupCoordinatorQuery<Group>.run(on: scope.shard.coordinatorManager, groups) { index, error in
+        GroupCoordinatorQuery<Group>.run(on: scope.shard.coordinatorManager, groups) {
+            index, error in
             Group(errorCode: error, groupID: groups[index])
         } query: { coordinator, index, reply in
             let group = groups[index]
@@ -42,7 +43,8 @@ enum ShareGroupDescribeHandler {
                         return reply(
                             Group(
                                 errorCode: .topicAuthorizationFailed,
-                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group))
+                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group)
+                        )
                     }
                     if wire.includeAuthorizedOperations {
                         described.authorizedOperations = access.operations(onGroup: group)
@@ -82,7 +84,8 @@ extension ShareGroupDescribeResponse.DescribedGroup {
             described.clientID = member.client.id
             described.clientHost = member.client.host
             described.subscribedTopicNames = member.topics
-            described.assignment.topicPartitions = member.assigned.sortedByTopic.compactMap { topic in
+            described.assignment.topicPartitions = member.assigned.sortedByTopic.compactMap {
+                topic in
                 guard let name = image.topic(topic.id)?.name else { return nil }
                 return .init(
                     topicID: topic.id.uuid, topicName: name, partitions: topic.partitions)

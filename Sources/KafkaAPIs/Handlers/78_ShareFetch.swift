@@ -34,12 +34,15 @@ enum ShareFetchHandler {
         let acknowledgements = request.acknowledgements
         let partitions: [PartitionKey]
         do throws(ShareSessionError) {
-            partitions = try session(of: member, request, hasAcknowledgements: !acknowledgements.isEmpty, scope)
+            partitions = try session(
+                of: member, request, hasAcknowledgements: !acknowledgements.isEmpty, scope)
         } catch .tooMany {
             // The share session cache is full. Delay the error, because the client retries immediately.
             let wait = Duration.milliseconds(max(Int64(request.maxWaitMs), 0))
             let context = scope.context
-            shard.context.loop.scheduleTimer(at: shard.context.loop.now + min(wait, rejectionDelayMax)) {
+            shard.context.loop.scheduleTimer(
+                at: shard.context.loop.now + min(wait, rejectionDelayMax)
+            ) {
                 reject(context, ShareSessionError.tooMany.code)
             }
             return
@@ -60,7 +63,8 @@ enum ShareFetchHandler {
     /// Opens or updates the member's share session and returns the partitions to fetch. Returns no partitions if the
     /// request closes the session.
     private static func session(
-        of member: ShareSessionKey, _ request: ShareFetchRequest, hasAcknowledgements: Bool, _ scope: RequestScope
+        of member: ShareSessionKey, _ request: ShareFetchRequest, hasAcknowledgements: Bool,
+        _ scope: RequestScope
     ) throws(ShareSessionError) -> [PartitionKey] {
         let shard = scope.shard
         let sessions = shard.context.node.shareSessions
@@ -101,7 +105,10 @@ enum ShareFetchHandler {
         let access = scope.access
         var collected = ShareFetchResponsePartitions(named: request.named)
         for key in request.named where shard.context.image.partition(key) == nil {
-            collected.record(key, SharePartitionResult(error: shard.shares.shareAccessError(of: key, access) ?? .none))
+            collected.record(
+                key,
+                SharePartitionResult(error: shard.shares.shareAccessError(of: key, access) ?? .none)
+            )
         }
         var allowed: [PartitionKey] = []
         for key in partitions {
@@ -113,14 +120,17 @@ enum ShareFetchHandler {
         }
         let isLast = request.shareSessionEpoch == ShareSessionCache.lastEpoch
         let parts = ResultCollector<[SharePartitionResult]>(count: 2) { results in
-            for (entry, result) in zip(acknowledgements, results[0]) { collected.record(entry.key, acknowledgement: result) }
+            for (entry, result) in zip(acknowledgements, results[0]) {
+                collected.record(entry.key, acknowledgement: result)
+            }
             for (key, result) in zip(allowed, results[1]) { collected.record(key, result) }
             let throttleTime = respond(context, shard, member, collected)
             connection?.mute(for: throttleTime)
             if isLast { shard.shares.endShareSession(of: member) }
         }
         let maxBytes = min(
-            Int(max(request.maxBytes, 0)), shard.context.fetchMaxBytes, shard.context.fetchQuotaLimit(of: context))
+            Int(max(request.maxBytes, 0)), shard.context.fetchMaxBytes,
+            shard.context.fetchQuotaLimit(of: context))
         let operation = ShareFetchOperation(
             homeShard: shard.shares,
             params: ShareFetchParams(
@@ -148,7 +158,8 @@ enum ShareFetchHandler {
 
     /// Sends the response and returns the client's throttle time.
     private static func respond(
-        _ context: RequestContext, _ shard: Shard, _ member: ShareSessionKey, _ collected: ShareFetchResponsePartitions
+        _ context: RequestContext, _ shard: Shard, _ member: ShareSessionKey,
+        _ collected: ShareFetchResponsePartitions
     ) -> Duration {
         var leaders = LeaderEndpoints(image: shard.context.image, listener: context.listener.name)
         let partitions = collected.partitions
@@ -158,7 +169,8 @@ enum ShareFetchHandler {
             let count = partition.result.recordBytes
             bytes += count
             if count > 0, let topic = shard.context.image.topic(partition.key.topicID)?.name {
-                shard.context.metrics.read(topic: topic, bytes: count, partitions: 1, isFollower: false)
+                shard.context.metrics.read(
+                    topic: topic, bytes: count, partitions: 1, isFollower: false)
             }
         }
         let throttleTime = shard.context.charge(bytes, to: context, .consumerByteRate)
@@ -166,7 +178,8 @@ enum ShareFetchHandler {
             try ShareFetchResponseRenderer.render(
                 .init(
                     correlationID: context.header.correlationID,
-                    lockTimeout: shard.shares.settings(of: member.group).lockDuration, throttleTime: throttleTime),
+                    lockTimeout: shard.shares.settings(of: member.group).lockDuration,
+                    throttleTime: throttleTime),
                 partitions, nodes: leaders.endpoints)
         }
         return throttleTime
@@ -201,7 +214,9 @@ private struct ShareFetchResponsePartitions {
     /// The partition results, grouped by topic.
     var partitions: [ShareFetchResponseRenderer.Partition] {
         var topicOrder: [TopicID: Int] = [:]
-        for key in order where topicOrder[key.topicID] == nil { topicOrder[key.topicID] = topicOrder.count }
+        for key in order where topicOrder[key.topicID] == nil {
+            topicOrder[key.topicID] = topicOrder.count
+        }
         return order.enumerated().sorted {
             (topicOrder[$0.element.topicID] ?? 0, $0.offset) < (
                 topicOrder[$1.element.topicID] ?? 0, $1.offset

@@ -23,7 +23,8 @@ enum ShareAcknowledgeHandler {
         }
         let isLast = request.shareSessionEpoch == ShareSessionCache.lastEpoch
         do throws(ShareSessionError) {
-            try shard.context.node.shareSessions.withSessions { sessions throws(ShareSessionError) in
+            try shard.context.node.shareSessions.withSessions {
+                sessions throws(ShareSessionError) in
                 guard sessions.has(member) else { throw .unknown }
                 guard !isLast else { return }
                 _ = try sessions.advance(member, request.shareSessionEpoch, wantsRecords: false)

@@ -28,7 +28,8 @@ enum StreamsGroupDescribeHandler {
         }
         let wantsHistory = GroupHistory.isRequested(by: wire.unknownTaggedFields)
         let access = scope.access
-        GroupCoordinatorQuery<Group>.run(on: scope.shard.coordinatorManager, groups) { index, error in
+        GroupCoordinatorQuery<Group>.run(on: scope.shard.coordinatorManager, groups) {
+            index, error in
             Group(errorCode: error, groupID: groups[index])
         } query: { coordinator, index, reply in
             let group = groups[index]
@@ -40,7 +41,8 @@ enum StreamsGroupDescribeHandler {
                         return reply(
                             Group(
                                 errorCode: .topicAuthorizationFailed,
-                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group))
+                                errorMessage: RequestAuthorizer.hiddenTopicsMessage, groupID: group)
+                        )
                     }
                     if wire.includeAuthorizedOperations {
                         described.authorizedOperations = access.operations(onGroup: group)
@@ -100,7 +102,9 @@ extension StreamsGroupDescribeResponse.Member {
 extension StreamsGroupDescribeResponse.Assignment {
     fileprivate init(_ tasks: StreamsTasks) {
         func taskIDs(_ tasks: Set<TaskID>) -> [StreamsGroupDescribeResponse.TaskIds] {
-            tasks.sortedBySubtopology.map { .init(subtopologyID: $0.subtopology, partitions: $0.partitions) }
+            tasks.sortedBySubtopology.map {
+                .init(subtopologyID: $0.subtopology, partitions: $0.partitions)
+            }
         }
         self.init(
             activeTasks: taskIDs(tasks.active), standbyTasks: taskIDs(tasks.standby),

@@ -41,7 +41,9 @@ enum LoggerLevels {
             do throws(LevelChangeError) {
                 let levels = try levels(resource, scope.shard.context.node, mayAlter: mayAlter)
                 if !request.validateOnly {
-                    for (name, level) in levels { scope.shard.context.node.logging.setLevel(name, level) }
+                    for (name, level) in levels {
+                        scope.shard.context.node.logging.setLevel(name, level)
+                    }
                 }
             } catch {
                 result.errorCode = error.code
@@ -69,7 +71,8 @@ enum LoggerLevels {
                 reason: "A request that changes log levels cannot change other resources.")
         }
         guard mayAlter else {
-            throw LevelChangeError(code: .clusterAuthorizationFailed, reason: "Authorization failed.")
+            throw LevelChangeError(
+                code: .clusterAuthorizationFailed, reason: "Authorization failed.")
         }
         guard resource.resourceName == id else {
             throw LevelChangeError(
@@ -81,7 +84,8 @@ enum LoggerLevels {
         var levels: [(name: String, level: LogLevel?)] = []
         for config in resource.configs {
             guard known.contains(config.name) else {
-                throw LevelChangeError(code: .invalidConfig, reason: "Logger \(config.name) does not exist!")
+                throw LevelChangeError(
+                    code: .invalidConfig, reason: "Logger \(config.name) does not exist!")
             }
             switch config.configOperation {
             case 0:

@@ -104,13 +104,17 @@ package final class LogDirectoryHandle: Sendable {
     }
 
     /// Returns true if the checkpoint files may still have entries for an earlier log of this name.
-    package func hasStaleCheckpoints(_ name: TopicPartition) -> Bool { stale.withLock { $0.names[name] != nil } }
+    package func hasStaleCheckpoints(_ name: TopicPartition) -> Bool {
+        stale.withLock { $0.names[name] != nil }
+    }
 
     /// The latest round of writing all checkpoint files. That round may still list a log that is deleted now.
     package var round: Int { stale.withLock { $0.round } }
 
     /// Returns true if the checkpoint files no longer list the logs that were deleted in `round`.
-    package func areStaleEntriesRemoved(since round: Int) -> Bool { stale.withLock { $0.written > round } }
+    package func areStaleEntriesRemoved(since round: Int) -> Bool {
+        stale.withLock { $0.written > round }
+    }
 
     /// Starts a round of writing all checkpoint files and returns its number.
     func beginCheckpointRound() -> Int {

@@ -26,7 +26,8 @@ final class LogCleaner {
         let began: Instant
 
         init(
-            _ partition: Partition, _ job: SegmentRewriteJob, _ dirtiness: LogToClean, memory: Int, now: Instant
+            _ partition: Partition, _ job: SegmentRewriteJob, _ dirtiness: LogToClean, memory: Int,
+            now: Instant
         ) {
             self.partition = partition
             directory = partition.directory
@@ -54,7 +55,8 @@ final class LogCleaner {
     init(replicaManager: ReplicaManager) {
         self.replicaManager = replicaManager
         metrics = CleanerMetrics(
-            registry: replicaManager.context.node.metrics, directories: replicaManager.storage.directories)
+            registry: replicaManager.context.node.metrics,
+            directories: replicaManager.storage.directories)
     }
 
     func start() {
@@ -63,7 +65,9 @@ final class LogCleaner {
             context.brokerSettings.duration("log.cleaner.backoff.ms"), Self.backoffMin)
         context.loop.scheduleTimer(at: context.loop.now + backoff) { [weak self] in
             guard let self, !self.context.isClosed else { return }
-            for directory in self.replicaManager.storage.directories { self.cleanDirtiestLog(in: directory) }
+            for directory in self.replicaManager.storage.directories {
+                self.cleanDirtiestLog(in: directory)
+            }
             self.start()
         }
     }
@@ -158,7 +162,9 @@ final class LogCleaner {
         }
     }
 
-    private func handleStepResult(_ run: Compaction, _ outcome: Result<SegmentRewriteJob.Progress, LogError>) {
+    private func handleStepResult(
+        _ run: Compaction, _ outcome: Result<SegmentRewriteJob.Progress, LogError>
+    ) {
         guard !context.isClosed else { return }
         switch outcome {
         case .success(.inProgress(let bytes)): scheduleNextStep(run, after: bytes)
@@ -199,7 +205,8 @@ final class LogCleaner {
             return false
         }
         do throws(LogError) {
-            let removal = try partition.log.replaceSegments(group, of: run.job, now: context.loop.wallTime)
+            let removal = try partition.log.replaceSegments(
+                group, of: run.job, now: context.loop.wallTime)
             guard let removal else {
                 abort(run)
                 return false
@@ -256,7 +263,8 @@ final class LogCleaner {
     }
 
     /// - Parameter offset: The offset up to which the log was read without error.
-    private func handleFailure(_ partition: Partition, _ error: LogError, at offset: Offset? = nil) {
+    private func handleFailure(_ partition: Partition, _ error: LogError, at offset: Offset? = nil)
+    {
         switch error {
         case .closed: break
         case .file where error.isNoSpace:
@@ -269,7 +277,8 @@ final class LogCleaner {
             context.node.log.error(
                 "logCompactionFailed", ["partition": partition.name, "cause": error])
             if let offset, error.isCorruption {
-                replicaManager.corruptionListener?.reportCorruption(in: partition.key, offset..<offset.next)
+                replicaManager.corruptionListener?.reportCorruption(
+                    in: partition.key, offset..<offset.next)
             }
         }
     }

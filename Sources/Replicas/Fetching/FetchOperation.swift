@@ -41,7 +41,8 @@ package struct FetchPlan {
     package let mayGainTargets: Bool
 
     package init(
-        partsByShard: [(shard: Int, parts: [ResolvedFetchPartition])], results: [FetchPartitionResult], mayGainTargets: Bool
+        partsByShard: [(shard: Int, parts: [ResolvedFetchPartition])],
+        results: [FetchPartitionResult], mayGainTargets: Bool
     ) {
         self.partsByShard = partsByShard
         self.results = results
@@ -144,12 +145,14 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
         let limit = params.maxBytes
         for (shard, parts) in partsByShard {
             guard shard != home.context.index else {
-                handleReadResults(home.read(parts, for: reader, limit: limit, isFirstRead: isFirstRead))
+                handleReadResults(
+                    home.read(parts, for: reader, limit: limit, isFirstRead: isFirstRead))
                 continue
             }
             let me = LoopBound(self, on: home.context.loop)
             home.peers[shard].runCoalesced { replicaManager in
-                let indexedResults = replicaManager.read(parts, for: reader, limit: limit, isFirstRead: isFirstRead)
+                let indexedResults = replicaManager.read(
+                    parts, for: reader, limit: limit, isFirstRead: isFirstRead)
                 me.runCoalesced { $0.handleReadResults(indexedResults) }
             }
         }
@@ -221,7 +224,8 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
     private func wait() {
         phase = .waiting
         // Capture `self` strongly. If no partition is watched, only this timer keeps the parked fetch alive.
-        timer = timer ?? home.context.loop.scheduleTimer(at: params.deadline) { self.deadlineReached() }
+        timer =
+            timer ?? home.context.loop.scheduleTimer(at: params.deadline) { self.deadlineReached() }
         watches = []
         let me = LoopBound(self, on: home.context.loop)
         let round = self.round
@@ -241,7 +245,8 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
                 continue
             }
             home.peers[shard].runCoalesced { replicaManager in
-                let watch = replicaManager.watch(parts, past: seen, for: reader, listener, round: round)
+                let watch = replicaManager.watch(
+                    parts, past: seen, for: reader, listener, round: round)
                 me.runCoalesced { $0.addWatch(by: watch, round: round) }
             }
         }

@@ -14,7 +14,9 @@ package struct FetchResponseEncoder: ~Copyable {
         package let reference: TopicReference
         package var partitions: [(index: Int32, result: FetchPartitionResult)]
 
-        package init(reference: TopicReference, partitions: [(index: Int32, result: FetchPartitionResult)]) {
+        package init(
+            reference: TopicReference, partitions: [(index: Int32, result: FetchPartitionResult)]
+        ) {
             self.reference = reference
             self.partitions = partitions
         }

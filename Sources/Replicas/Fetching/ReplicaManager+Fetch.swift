@@ -20,9 +20,11 @@ extension ReplicaManager {
                 continue
             }
             var result = partition.read(
-                part.target, for: reader, limit: max(remainingBytes, 0), allowsOversizedBatch: isEmpty,
+                part.target, for: reader, limit: max(remainingBytes, 0),
+                allowsOversizedBatch: isEmpty,
                 isFirstRead: isFirstRead)
-            result.caughtUpState = partition.caughtUpState(after: result, to: part.target, of: reader)
+            result.caughtUpState = partition.caughtUpState(
+                after: result, to: part.target, of: reader)
             if !result.records.isEmpty { isEmpty = false }
             if result.isFailure { context.metrics.fetchFailed(topic: partition.name.topic) }
             remainingBytes -= result.recordBytes
@@ -34,7 +36,8 @@ extension ReplicaManager {
     /// Parks a fetch. The watch fires on the first change after the results in `seen`, or immediately if one has
     /// occurred.
     func watch(
-        _ parts: [ResolvedFetchPartition], past seen: [FetchPartitionResult], for reader: FetchClient,
+        _ parts: [ResolvedFetchPartition], past seen: [FetchPartitionResult],
+        for reader: FetchClient,
         _ operation: LoopBound<any FetchWatchListener>, round: Int
     ) -> LoopBound<FetchWatch> {
         let watch = FetchWatch(operation: operation, round: round, isFollower: reader.isFollower)

@@ -94,7 +94,9 @@ extension ReplicaFetcher {
             return
         }
         let isIdle = data.records?.isEmpty != false && data.divergingEpoch.endOffset < 0
-        guard isIdle || replicaManager.descriptors.mayOpenFiles() else { return delayPartition(key) }
+        guard isIdle || replicaManager.descriptors.mayOpenFiles() else {
+            return delayPartition(key)
+        }
         do throws(LogError) {
             if data.divergingEpoch.endOffset >= 0 {
                 try member.partition.truncate(
@@ -182,7 +184,8 @@ extension ReplicaFetcher {
             guard self.members[partition.key]?.partition === partition else { return }
             guard partition.follower?.leaderEpoch == epoch,
                 case .success(let response) = result,
-                let partitionResponse = response.topics.first?.partitions.first, partitionResponse.errorCode == .none
+                let partitionResponse = response.topics.first?.partitions.first,
+                partitionResponse.errorCode == .none
             else {
                 self.delayPartition(partition.key)
                 return

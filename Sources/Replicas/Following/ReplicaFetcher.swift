@@ -169,7 +169,9 @@ final class ReplicaFetcher {
 
     /// False if a log was truncated below the offset that the fetch session would repeat.
     private var areSessionOffsetsValid: Bool {
-        members.values.allSatisfy { !$0.isInSession || $0.sentFetchOffset <= $0.partition.log.logEndOffset }
+        members.values.allSatisfy {
+            !$0.isInSession || $0.sentFetchOffset <= $0.partition.log.logEndOffset
+        }
     }
 
     private func sendFetchIfReady() {
@@ -197,7 +199,8 @@ final class ReplicaFetcher {
             return
         }
         inFlight += 1
-        connection.send(request, versions: FetchRequest.followerVersions, timeout: timeout) { result in
+        connection.send(request, versions: FetchRequest.followerVersions, timeout: timeout) {
+            result in
             self.handleResponse(result, to: number)
         }
     }
@@ -215,7 +218,8 @@ final class ReplicaFetcher {
         guard let endpoint = leaderEndpoint else { return nil }
         connection = PeerConnection(
             host: endpoint.host, port: endpoint.port,
-            clientID: "broker-\(context.nodeID.rawValue)-fetcher-\(context.index)", loop: context.loop,
+            clientID: "broker-\(context.nodeID.rawValue)-fetcher-\(context.index)",
+            loop: context.loop,
             transport: context.node.world.transport,
             security: context.node.interBrokerSecurity.expecting(leader),
             receiveBufferBytes: context.node.fetchSettings.receiveBufferBytes)

@@ -21,13 +21,15 @@ package final class ReplicaFetcherManager: FollowerListener {
     /// Notifies the fetcher that the follower can acknowledge a higher offset to the leader.
     package func followerAdvanced(_ partition: Partition) {
         guard case .follower(let leader) = partition.role else { return }
-        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.resumeAfterSync(partition)
+        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.resumeAfterSync(
+            partition)
     }
 
     /// Notifies the fetcher that the follower's log start or end offset differs from what it last sent to the leader.
     package func followerOffsetsChanged(_ partition: Partition) {
         guard case .follower(let leader) = partition.role else { return }
-        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.offsetsChanged(partition)
+        fetchers[FetcherKey(leader: leader, directory: partition.directory.id)]?.offsetsChanged(
+            partition)
     }
 
     private func fetcher(for leader: BrokerID, _ directory: LogDirectoryHandle) -> ReplicaFetcher {

@@ -29,7 +29,8 @@ final class LeadershipTransfer {
     private var isDone = false
 
     init(
-        _ partition: Partition, at offset: Offset, replicaManager: ReplicaManager, completion: @escaping () -> Void
+        _ partition: Partition, at offset: Offset, replicaManager: ReplicaManager,
+        completion: @escaping () -> Void
     ) {
         self.partition = partition
         self.offset = offset

@@ -16,7 +16,9 @@ extension LogMaintenance {
 
     /// Closes every log, then calls `done` with the offsets to checkpoint and the directories in which a log failed to
     /// close. The writes block the event loop.
-    package func closeLogs(_ done: @escaping (CheckpointOffsetCollector.Offsets, Set<DirectoryID>) -> Void) {
+    package func closeLogs(
+        _ done: @escaping (CheckpointOffsetCollector.Offsets, Set<DirectoryID>) -> Void
+    ) {
         context.isClosed = true
         let highWatermarks = offsets(.highWatermark)
         let partitions = replicaManager.partitionsInOrder + replicaManager.placement.duplicateLogs
@@ -44,7 +46,8 @@ extension LogMaintenance {
                 guard let ticket = try partition.log.beginClosing() else { continue }
                 closed.append((partition, ticket))
             } catch {
-                context.node.log.error("logCloseFailed", ["partition": partition.name, "cause": error])
+                context.node.log.error(
+                    "logCloseFailed", ["partition": partition.name, "cause": error])
                 failed.insert(partition.directory.id)
             }
         }

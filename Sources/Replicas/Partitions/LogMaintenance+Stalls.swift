@@ -9,8 +9,10 @@ extension LogMaintenance {
     /// replicas remain. They rejoin like any follower when the stall ends.
     package func leaveISRs(inStalled directory: DirectoryID) {
         guard !context.isClosed else { return }
-        for partition in replicaManager.partitionsInOrder where partition.directory.id == directory {
-            guard partition.acknowledgeableEnd < partition.log.logEndOffset, let leader = partition.leader,
+        for partition in replicaManager.partitionsInOrder where partition.directory.id == directory
+        {
+            guard partition.acknowledgeableEnd < partition.log.logEndOffset,
+                let leader = partition.leader,
                 leader.inSyncReplicas.count > leader.effectiveMinInSync
             else { continue }
             let successor = leader.inSyncReplicas.filter { $0 != context.nodeID }.max {

@@ -64,13 +64,16 @@ package final class LogMaintenance: LogOwner {
     ) {
         // Ignore an outdated round. A later round may write higher recovery points than these.
         guard round == recoveryRound else { return }
-        for partition in replicaManager.partitionsInOrder where partition.directory.id == directory {
+        for partition in replicaManager.partitionsInOrder where partition.directory.id == directory
+        {
             guard let point = points[partition.name] else { continue }
             let waited = partition.log.isRecoveryPointLowered
             // The entries are not valid while the files may still list an earlier partition of the same name.
             guard !partition.directory.hasStaleCheckpoints(partition.name) else { continue }
             partition.log.recoveryPointWritten(point)
-            if waited, !partition.log.isRecoveryPointLowered { replicaManager.followerListener?.followerOffsetsChanged(partition) }
+            if waited, !partition.log.isRecoveryPointLowered {
+                replicaManager.followerListener?.followerOffsetsChanged(partition)
+            }
             do throws(LogError) {
                 try partition.log.removeTruncationMarker()
                 try partition.log.removeCopyMarker()
@@ -82,7 +85,9 @@ package final class LogMaintenance: LogOwner {
 
     /// Starts a round unless one of the same kind is in progress.
     package func begin(_ round: MaintenanceRound) {
-        if rounds.insert(round).inserted { continueRound(round, with: replicaManager.partitionsInOrder[...]) }
+        if rounds.insert(round).inserted {
+            continueRound(round, with: replicaManager.partitionsInOrder[...])
+        }
     }
 
     /// The longest time that a round may occupy the loop at once. Also the retry delay when the round is blocked.
@@ -96,10 +101,16 @@ package final class LogMaintenance: LogOwner {
         while let partition = waiting.first, !context.isClosed {
             guard context.loop.clock - began <= Self.maintenanceTimeSlice else {
                 let bound = LoopBound((self, waiting), on: context.loop)
-                return bound.post { maintenance, waiting in maintenance.continueRound(round, with: waiting) }
+                return bound.post { maintenance, waiting in
+                    maintenance.continueRound(round, with: waiting)
+                }
             }
-            guard replicaManager.partitions[partition.key] !== partition || visit(partition, in: round) else {
-                context.loop.scheduleTimer(at: context.loop.clock + Self.maintenanceTimeSlice) { [waiting] in
+            guard
+                replicaManager.partitions[partition.key] !== partition
+                    || visit(partition, in: round)
+            else {
+                context.loop.scheduleTimer(at: context.loop.clock + Self.maintenanceTimeSlice) {
+                    [waiting] in
                     self.continueRound(round, with: waiting)
                 }
                 return
@@ -117,8 +128,11 @@ package final class LogMaintenance: LogOwner {
             removeOldSegments(of: partition)
         case .checkpoints:
             // If a disk hangs, the round waits here until its directory goes offline.
-            let count = replicaManager.groupCommit.checkpointCounts[partition.directory.id, default: 0]
-            if count >= Self.checkpointsMaxWhenScarce, replicaManager.descriptors.isUrgent, !partition.isOffline {
+            let count = replicaManager.groupCommit.checkpointCounts[
+                partition.directory.id, default: 0]
+            if count >= Self.checkpointsMaxWhenScarce, replicaManager.descriptors.isUrgent,
+                !partition.isOffline
+            {
                 return false
             }
             replicaManager.groupCommit.checkpoint(partition)
@@ -171,7 +185,9 @@ package final class LogMaintenance: LogOwner {
     /// Renames a log's old files now, and removes them after `file.delete.delay.ms`.
     func remove(_ removal: SegmentRemoval, of partition: Partition) {
         let (fileSystem, log) = (context.node.world.fileSystem, context.node.log)
-        let (directory, name, me) = (partition.directory, partition.name, LoopBound(self, on: context.loop))
+        let (directory, name, me) = (
+            partition.directory, partition.name, LoopBound(self, on: context.loop)
+        )
         func run(_ step: @escaping @Sendable () throws(FileError) -> Void) {
             directory.background.perform {
                 // Skip a failed directory. A sync error is reported only once, so another sync would appear to succeed.

@@ -30,7 +30,9 @@ extension Partition {
         defer { if wasResyncing { retryUnrepairedRanges() } }
         guard target !== directory else {
             // This copy belonged to a resync from the leader. A new resync starts if the log is still corrupt.
-            if let copied { replicaManager.placement.remove(copied, of: self, in: target, after: .zero) }
+            if let copied {
+                replicaManager.placement.remove(copied, of: self, in: target, after: .zero)
+            }
             return
         }
         copy(into: target, resuming: copied)
@@ -69,7 +71,8 @@ extension Partition {
             let free = try context.node.world.fileSystem.freeBytes(at: target.path)
             return !target.isFull && log.size <= free / 2
         } catch {
-            context.node.log.warn("freeSpaceCheckFailed", ["directory": target.path, "cause": error])
+            context.node.log.warn(
+                "freeSpaceCheckFailed", ["directory": target.path, "cause": error])
             return false
         }
     }
@@ -90,7 +93,11 @@ extension Partition {
         } catch {
             context.node.log.error(
                 "replicaMoveFailed", ["partition": name, "to": target.path, "cause": error])
-            if error.isNoSpace { target.markFull() } else { replicaManager.failDirectory(target, error, name) }
+            if error.isNoSpace {
+                target.markFull()
+            } else {
+                replicaManager.failDirectory(target, error, name)
+            }
         }
     }
 
@@ -123,7 +130,8 @@ extension Partition {
         let id = UUID.random { context.node.world.entropy.next() }
         let copy = try PartitionLog.open(
             name, topicID: key.topicID, in: target.path(ofFuture: name, id),
-            configuration: settings.log, on: context.node.world.fileSystem, now: context.loop.wallTime)
+            configuration: settings.log, on: context.node.world.fileSystem,
+            now: context.loop.wallTime)
         try copy.truncateFully(andStartAt: log.logStartOffset, now: context.loop.wallTime)
         // Create the directory now, because a restart resumes the move only if it finds that directory.
         if log.isOnDisk { try copy.createFiles() }
@@ -145,7 +153,8 @@ extension Partition {
     /// Writes a marker file recording that the log is moving to `target`. The marker stays until the controller has
     /// recorded the new directory. Blocks on disk I/O.
     func writeMoveMarker(to target: LogDirectoryHandle) throws(LogError) {
-        guard target !== directory, log.isOnDisk, context.image.metadataVersion.hasDirectories else {
+        guard target !== directory, log.isOnDisk, context.image.metadataVersion.hasDirectories
+        else {
             return
         }
         let mark = ReplicaMoveMarker(key, to: target.id, from: directory.path)
@@ -216,7 +225,8 @@ extension Partition {
                 recoveryPoint: end, logStartOffset: log.logStartOffset,
                 cleanedUpTo: log.cleanedUpTo),
             on: fileSystem, now: context.loop.wallTime)
-        precondition(opened.logEndOffset == end, "a synced log must reopen with the same end offset")
+        precondition(
+            opened.logEndOffset == end, "a synced log must reopen with the same end offset")
         return opened
     }
 

@@ -53,7 +53,8 @@ extension Partition {
     func caughtUpState(
         after result: FetchPartitionResult, to target: FetchTarget, of reader: FetchClient
     ) -> CaughtUpState? {
-        guard target.fetchOffset == result.readableEnd, !result.isUrgent, corruptRanges.isEmpty else {
+        guard target.fetchOffset == result.readableEnd, !result.isUrgent, corruptRanges.isEmpty
+        else {
             return nil
         }
         if case .follower(let id, _) = reader {
@@ -73,7 +74,8 @@ extension Partition {
         guard
             let outcome = leader?.followerFetched(
                 follower, brokerEpoch: brokerEpoch, from: target.fetchOffset,
-                isEligible: !target.isFollowerDiskFull && replicaManager.isEligibleForISR(follower, brokerEpoch),
+                isEligible: !target.isFollowerDiskFull
+                    && replicaManager.isEligibleForISR(follower, brokerEpoch),
                 now: context.loop.now)
         else { return nil }
         switch outcome {
@@ -176,7 +178,9 @@ extension Partition {
     private func mayBeReplaced(for reader: FetchClient, at offset: Offset) -> Bool {
         guard case .consumer = reader, leader != nil else { return false }
         // Records below the log start were deleted, whichever replica leads. A slow controller must not hide that.
-        if offset < log.logStartOffset { return !context.node.lease.isRenewing(at: context.loop.clock) }
+        if offset < log.logStartOffset {
+            return !context.node.lease.isRenewing(at: context.loop.clock)
+        }
         return !context.node.lease.isHeld(at: context.loop.clock)
     }
 
@@ -202,7 +206,8 @@ extension Partition {
             return slice.piece(crcCheck(from: slice.start.offset)).map { [$0] } ?? []
         }
         if let epoch = leader?.leaderEpoch,
-            let bytes = replicaManager.tailBatchCache.bytes(tailBatchTicket, matching: slice, in: epoch)
+            let bytes = replicaManager.tailBatchCache.bytes(
+                tailBatchTicket, matching: slice, in: epoch)
         {
             return [.bytes(bytes)]
         }

@@ -10,7 +10,8 @@ extension Partition {
     func isOverReplicationQuota(for follower: BrokerID) -> Bool {
         guard isThrottled(for: follower) else { return false }
         return context.node.leaderQuota.isExceeded(
-            at: context.loop.now, rate: context.brokerSettings.int("leader.replication.throttled.rate"))
+            at: context.loop.now,
+            rate: context.brokerSettings.int("leader.replication.throttled.rate"))
     }
 
     /// Returns true if bytes sent to `follower` count against the leader quota.

@@ -123,7 +123,8 @@ package final class Partition {
     /// replica list, and replicas removed from the ISR still count until the metadata confirms their removal.
     func apply(_ state: ReplicaAssignmentState, isFromResponse: Bool = false) {
         let isAlreadyApplied =
-            state.replicas == assigned.replicas && (isFromResponse || leader?.pendingRemovals.isEmpty != false)
+            state.replicas == assigned.replicas
+            && (isFromResponse || leader?.pendingRemovals.isEmpty != false)
         guard
             state.partitionEpoch > assigned.partitionEpoch
                 || (state.partitionEpoch == assigned.partitionEpoch && !isAlreadyApplied)
@@ -170,7 +171,8 @@ package final class Partition {
     private func becomeLeader(_ state: ReplicaAssignmentState, isFromResponse: Bool) {
         if leader?.leaderEpoch == state.leaderEpoch {
             let moved =
-                leader?.stateChanged(state, isResponse: isFromResponse, now: context.loop.now) ?? false
+                leader?.stateChanged(state, isResponse: isFromResponse, now: context.loop.now)
+                ?? false
             if moved { highWatermarkMoved() }
             // Another state change has superseded the pending proposal, so propose it again.
             if let change = leader?.recoveryFinished() { replicaManager.propose(change, for: self) }
@@ -192,7 +194,8 @@ package final class Partition {
         // A re-elected leader does not truncate, so its waiting produce requests can commit in the new epoch.
         if leader == nil { stepDown() }
         leader = LeaderReplica(
-            id: context.nodeID, state: state, logEnd: log.logEndOffset, durableEnd: acknowledgeableEnd,
+            id: context.nodeID, state: state, logEnd: log.logEndOffset,
+            durableEnd: acknowledgeableEnd,
             highWatermark: known, minInSync: settings.minInSync, now: context.loop.now)
         replicaManager.partitionListener?.leadershipBegan(self, state.leaderEpoch)
         fetchWatches.fireAll()

@@ -53,7 +53,8 @@ extension ReplicaManager {
         guard !lagging.isEmpty else { return read() }
         let barrier = ReadBarrier(loop: context.loop, partitionCount: lagging.count, read: read)
         for (partition, offset) in lagging { partition.readBarriers.append((offset, barrier)) }
-        barrier.timer = context.loop.scheduleTimer(at: context.loop.now + ReadBarrier.waitMax) { [lagging] in
+        barrier.timer = context.loop.scheduleTimer(at: context.loop.now + ReadBarrier.waitMax) {
+            [lagging] in
             for (partition, _) in lagging {
                 partition.readBarriers.removeAll { $0.barrier === barrier }
             }

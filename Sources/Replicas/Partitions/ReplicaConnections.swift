@@ -22,7 +22,8 @@ final class ReplicaConnections {
         guard let endpoint else { return nil }
         let peer = PeerConnection(
             host: endpoint.host, port: endpoint.port,
-            clientID: "broker-\(context.nodeID.rawValue)-repair-\(context.index)", loop: context.loop,
+            clientID: "broker-\(context.nodeID.rawValue)-repair-\(context.index)",
+            loop: context.loop,
             transport: context.node.world.transport,
             security: context.node.interBrokerSecurity.expecting(replica))
         peers[replica] = peer

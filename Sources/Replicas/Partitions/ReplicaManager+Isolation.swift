@@ -22,7 +22,8 @@ extension ReplicaManager {
     /// Returns true if this broker leads the partition and no write can commit: an in-sync follower has stopped
     /// fetching, and no controller is available to remove it from the ISR.
     package func cannotCommit(to key: PartitionKey) -> Bool {
-        guard !isolation.isEmpty, let state = context.image.partition(key), state.leader == context.nodeID
+        guard !isolation.isEmpty, let state = context.image.partition(key),
+            state.leader == context.nodeID
         else { return false }
         return isIsolatedLeader(of: state)
             || state.isr.contains(where: isolation.disconnected.contains)
@@ -41,7 +42,8 @@ extension ReplicaManager {
 
     /// Replaces OUT_OF_ORDER_SEQUENCE_NUMBER with a retriable error while the broker has no lease. The missing
     /// sequence numbers may have gone to a new leader, and the original error is fatal for some producers.
-    func maskingSequenceError(_ outcome: ProducePartitionResult, of partition: Partition) -> ProducePartitionResult
+    func maskingSequenceError(_ outcome: ProducePartitionResult, of partition: Partition)
+        -> ProducePartitionResult
     {
         guard outcome.error == .outOfOrderSequenceNumber, partition.assigned.replicas.count > 1,
             !context.node.lease.isHeld(at: context.loop.clock)

@@ -49,7 +49,8 @@ package final class ReplicaManager {
 
     /// Returns the error for a partition that this shard does not host: it is unknown, offline or on another broker.
     package func missingPartitionResult(of key: PartitionKey) -> FetchPartitionResult {
-        guard let topic = context.image.topic(key.topicID), let state = topic.partition(key.partition)
+        guard let topic = context.image.topic(key.topicID),
+            let state = topic.partition(key.partition)
         else {
             return .failure(.unknownTopicOrPartition)
         }
@@ -84,12 +85,15 @@ package final class ReplicaManager {
     }
 
     /// Handles the controller's response to an ISR change.
-    package func handleAlterPartitionOutcome(_ proposal: ISRProposal, _ outcome: AlterPartitionOutcome) {
+    package func handleAlterPartitionOutcome(
+        _ proposal: ISRProposal, _ outcome: AlterPartitionOutcome
+    ) {
         guard let partition = partitions[proposal.key] else { return }
         switch outcome {
         case .state(let state):
             // A completed reassignment may have started a new leader epoch. That change is applied from the metadata.
-            guard state.leader == context.nodeID, partition.leader?.leaderEpoch == state.leaderEpoch else {
+            guard state.leader == context.nodeID, partition.leader?.leaderEpoch == state.leaderEpoch
+            else {
                 return
             }
             // The response has no replica list, but an ISR change does not modify that list.

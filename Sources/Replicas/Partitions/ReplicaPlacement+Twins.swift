@@ -50,8 +50,11 @@ extension ReplicaPlacement {
     /// must not become leader.
     func waitsForOfflineDuplicate(_ partition: Partition, _ state: PartitionImage) -> Bool {
         guard partition.isUnconfirmed, state.reliesOnData(of: context.nodeID),
-            let assignedDirectory = state.directory(on: context.nodeID), assignedDirectory != partition.directory.id,
-            let offline = replicaManager.storage.directories.first(where: { $0.id == assignedDirectory && $0.isOffline })
+            let assignedDirectory = state.directory(on: context.nodeID),
+            assignedDirectory != partition.directory.id,
+            let offline = replicaManager.storage.directories.first(where: {
+                $0.id == assignedDirectory && $0.isOffline
+            })
         else { return false }
         context.node.log.write(
             .warn, "replicaWaitsForDirectory", peer: partition.name.description,
@@ -67,5 +70,7 @@ extension ReplicaPlacement {
 extension Partition {
     /// True if no metadata has been applied to this replica yet and an offline directory may hold a duplicate of its
     /// log.
-    package var isUnconfirmed: Bool { assigned.partitionEpoch < .zero && replicaManager.storage.hasOffline }
+    package var isUnconfirmed: Bool {
+        assigned.partitionEpoch < .zero && replicaManager.storage.hasOffline
+    }
 }

@@ -46,7 +46,8 @@ package final class ReplicaPlacement: LogReceiver {
         where context.image.partition(key)?.replicas.contains(context.nodeID) != true {
             removeUnplaceable(key, isStray: context.image.partition(key) == nil)
         }
-        for mark in moveMarkers where context.image.partition(mark.key)?.replicas.contains(context.nodeID) != true {
+        for mark in moveMarkers
+        where context.image.partition(mark.key)?.replicas.contains(context.nodeID) != true {
             removeMoveMarkers(of: mark.key)
         }
     }
@@ -54,14 +55,18 @@ package final class ReplicaPlacement: LogReceiver {
     package func apply(_ change: MetadataDelta.ChangedPartition) {
         guard change.after.replicas.contains(context.nodeID) else {
             removeUnplaceable(change.key)
-            if let partition = replicaManager.partitions.removeValue(forKey: change.key) { discard(partition) }
+            if let partition = replicaManager.partitions.removeValue(forKey: change.key) {
+                discard(partition)
+            }
             return
         }
         apply(change.after, to: change.key, of: change.topic)
     }
 
     private func apply(_ state: PartitionImage, to key: PartitionKey, of topic: Identifier) {
-        guard let partition = replicaManager.partitions[key] ?? open(state, key, of: topic) else { return }
+        guard let partition = replicaManager.partitions[key] ?? open(state, key, of: topic) else {
+            return
+        }
         replicaManager.partitions[key] = partition
         guard !waitsForOfflineDuplicate(partition, state) else { return }
         partition.apply(ReplicaAssignmentState(state))
@@ -72,7 +77,8 @@ package final class ReplicaPlacement: LogReceiver {
     /// controller needs it to move leadership away from a failed directory (KIP-858).
     func reportDirectory(of partition: Partition) {
         let directory = partition.directory
-        guard context.image.metadataVersion.hasDirectories, !directory.isOffline, !partition.isUnconfirmed,
+        guard context.image.metadataVersion.hasDirectories, !directory.isOffline,
+            !partition.isUnconfirmed,
             let state = context.image.partition(partition.key)
         else { return }
         guard state.directory(on: context.nodeID) != directory.id else {
@@ -86,7 +92,8 @@ package final class ReplicaPlacement: LogReceiver {
     private func removeMoveMarkers(of key: PartitionKey) {
         guard !moveMarkers.isEmpty else { return }
         for mark in moveMarkers where mark.key == key {
-            replicaManager.storage.directory(at: mark.sourcePath)?.background.perform { [node = context.node] in
+            replicaManager.storage.directory(at: mark.sourcePath)?.background.perform {
+                [node = context.node] in
                 do throws(FileError) {
                     try mark.remove(on: node.world.fileSystem)
                 } catch {
@@ -104,7 +111,9 @@ package final class ReplicaPlacement: LogReceiver {
 
     /// Chooses the log directory for a new replica and adds the replica to that directory's count. Returns nil if the
     /// replica belongs in a directory that is unavailable.
-    private func chooseDirectory(of key: PartitionKey, in topic: Identifier, _ state: PartitionImage)
+    private func chooseDirectory(
+        of key: PartitionKey, in topic: Identifier, _ state: PartitionImage
+    )
         -> LogDirectoryHandle?
     {
         let assignedDirectory = state.directory(on: context.nodeID) ?? .unassigned
@@ -113,15 +122,20 @@ package final class ReplicaPlacement: LogReceiver {
             return nil
         }
         guard assignedDirectory.isUnknown else {
-            guard let directory = replicaManager.storage.directory(assignedDirectory) else { return nil }
+            guard let directory = replicaManager.storage.directory(assignedDirectory) else {
+                return nil
+            }
             replicaManager.storage.addReplica(directory)
             return directory
         }
-        guard !replicaManager.storage.hasOffline || assignedDirectory != .lost && !isFirstImage, !unplaceable.contains(key)
+        guard !replicaManager.storage.hasOffline || assignedDirectory != .lost && !isFirstImage,
+            !unplaceable.contains(key)
         else {
             // The log may be in the offline directory, so it must not be replaced with an empty one.
             unplaceable.insert(key)
-            if assignedDirectory != .lost { context.controlPlane?.run { $0.assign(key, to: .lost) } }
+            if assignedDirectory != .lost {
+                context.controlPlane?.run { $0.assign(key, to: .lost) }
+            }
             return nil
         }
         // The last in-sync replica waits for its lost log instead of starting empty.
@@ -141,7 +155,8 @@ package final class ReplicaPlacement: LogReceiver {
         do throws(LogError) {
             let log = try PartitionLog.open(
                 name, topicID: key.topicID, in: directory.path(of: name),
-                configuration: settings.log, on: context.node.world.fileSystem, now: context.loop.wallTime)
+                configuration: settings.log, on: context.node.world.fileSystem,
+                now: context.loop.wallTime)
             if directory.hasStaleCheckpoints(name) {
                 // Block appends until the checkpoint files no longer have entries for an earlier partition of the same
                 // name.
@@ -179,7 +194,9 @@ package final class ReplicaPlacement: LogReceiver {
 
     private func openLater(_ key: PartitionKey) {
         if unopened.isEmpty {
-            context.loop.scheduleTimer(at: context.loop.now + Self.openRetryBackoff) { self.openWaiting() }
+            context.loop.scheduleTimer(at: context.loop.now + Self.openRetryBackoff) {
+                self.openWaiting()
+            }
         }
         unopened.append(key)
     }
@@ -189,7 +206,8 @@ package final class ReplicaPlacement: LogReceiver {
         unopened = []
         guard !context.isClosed else { return }
         for key in keys {
-            guard replicaManager.partitions[key] == nil, let topic = context.image.topic(key.topicID),
+            guard replicaManager.partitions[key] == nil,
+                let topic = context.image.topic(key.topicID),
                 let state = topic.partition(key.partition), state.replicas.contains(context.nodeID)
             else { continue }
             apply(state, to: key, of: topic.name)
@@ -213,15 +231,22 @@ package final class ReplicaPlacement: LogReceiver {
         replicaManager.storage.addReplica(found.directory)
         let partition = Partition(
             key: found.key, name: name, log: found.log, directory: found.directory,
-            settings: replicaManager.topicSettings.settings(of: name.topic), highWatermark: found.highWatermark, replicaManager: replicaManager)
-        if found.isDuplicate { duplicateLogs.append(partition) } else { replicaManager.partitions[found.key] = partition }
+            settings: replicaManager.topicSettings.settings(of: name.topic),
+            highWatermark: found.highWatermark, replicaManager: replicaManager)
+        if found.isDuplicate {
+            duplicateLogs.append(partition)
+        } else {
+            replicaManager.partitions[found.key] = partition
+        }
     }
 
     package func remove(_ topic: TopicImage) {
         topic.forEachPartition { number, _ in
             let key = PartitionKey(topic.id, number)
             removeUnplaceable(key)
-            if let partition = replicaManager.partitions.removeValue(forKey: key) { discard(partition) }
+            if let partition = replicaManager.partitions.removeValue(forKey: key) {
+                discard(partition)
+            }
         }
     }
 
@@ -278,7 +303,10 @@ package final class ReplicaPlacement: LogReceiver {
             }
             return
         }
-        remove(name, in: directory, after: replicaManager.topicSettings.settings(of: name.topic).deleteDelay) {
+        remove(
+            name, in: directory,
+            after: replicaManager.topicSettings.settings(of: name.topic).deleteDelay
+        ) {
             id throws(LogError) in
             try PartitionLog.rename(path, to: LogDirectoryName.deleted(name, id), on: fileSystem)
         }
@@ -306,7 +334,9 @@ package final class ReplicaPlacement: LogReceiver {
     ) {
         guard let path = rename(name, in: directory, renaming) else { return }
         let round = directory.round
-        context.loop.scheduleTimer(at: context.loop.now + delay) { self.removeDeleted([path], in: directory, since: round) }
+        context.loop.scheduleTimer(at: context.loop.now + delay) {
+            self.removeDeleted([path], in: directory, since: round)
+        }
     }
 
     /// Renames a log and schedules a sync of its parent directory. Returns the new path, or nil if the log has no files
@@ -318,7 +348,8 @@ package final class ReplicaPlacement: LogReceiver {
         do throws(LogError) {
             let path = try renaming(UUID.random { context.node.world.entropy.next() })
             guard path != nil else { return nil }
-            directory.scheduleDirectorySync(on: context.node.world.fileSystem) { [log = context.node.log] error in
+            directory.scheduleDirectorySync(on: context.node.world.fileSystem) {
+                [log = context.node.log] error in
                 log.error("directorySyncFailed", ["path": directory.path, "cause": error])
             }
             return path
@@ -335,7 +366,9 @@ package final class ReplicaPlacement: LogReceiver {
     /// checkpoints need the space.
     ///
     /// - Parameter round: The checkpoint round in which the logs were removed.
-    package func removeDeleted(_ paths: [String], in directory: LogDirectoryHandle, since round: Int) {
+    package func removeDeleted(
+        _ paths: [String], in directory: LogDirectoryHandle, since round: Int
+    ) {
         // Files left in a failed directory are deleted after the next startup.
         guard !paths.isEmpty, !directory.isOffline else { return }
         guard directory.areStaleEntriesRemoved(since: round) || directory.isFull else {
@@ -361,8 +394,9 @@ package final class ReplicaPlacement: LogReceiver {
     package func adopt(_ mark: ReplicaMoveMarker) { moveMarkers.append(mark) }
 
     /// Records a log that could not be opened at startup, so that no empty log replaces it.
-    package func markUnreadable(_ key: PartitionKey, name: TopicPartition, in directory: LogDirectoryHandle)
-    {
+    package func markUnreadable(
+        _ key: PartitionKey, name: TopicPartition, in directory: LogDirectoryHandle
+    ) {
         unplaceable.insert(key)
         unreadable[key] = (name, directory)
     }

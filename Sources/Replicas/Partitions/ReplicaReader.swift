@@ -43,7 +43,10 @@ final class ReplicaReader {
     private let connections: ReplicaConnections
 
     /// - Parameter connections: Connections shared by successive readers. The caller is responsible for closing them.
-    init(_ partition: Partition, replicaManager: ReplicaManager, over connections: ReplicaConnections? = nil) {
+    init(
+        _ partition: Partition, replicaManager: ReplicaManager,
+        over connections: ReplicaConnections? = nil
+    ) {
         self.partition = partition
         self.replicaManager = replicaManager
         self.connections = connections ?? ReplicaConnections(replicaManager.context)
@@ -55,9 +58,12 @@ final class ReplicaReader {
         completion: @escaping (Result<SharedBytes, FetchFailure>) -> Void
     ) {
         guard let peer = connections.peer(of: replica) else {
-            return completion(.failure(FetchFailure("the replica's address is unknown", isRetriable: true)))
+            return completion(
+                .failure(FetchFailure("the replica's address is unknown", isRetriable: true)))
         }
-        peer.send(request(from: offset), versions: FetchRequest.followerVersions, timeout: Self.timeout) {
+        peer.send(
+            request(from: offset), versions: FetchRequest.followerVersions, timeout: Self.timeout
+        ) {
             [weak self] result in
             guard let self, !self.context.isClosed else { return }
             completion(Self.records(in: result))

@@ -23,7 +23,11 @@ package final class TopicSettingsCache {
             TopicConfiguration(overrides: texts, broker: context.brokerSettings),
             producerExpiration: context.brokerSettings.duration("producer.id.expiration.ms"))
         // Topics without overrides share one value. There may be thousands, and building one takes hundreds of lookups.
-        if overrides.isEmpty { defaultTopicSettings = topicSettings } else { settingsByTopic[topic] = topicSettings }
+        if overrides.isEmpty {
+            defaultTopicSettings = topicSettings
+        } else {
+            settingsByTopic[topic] = topicSettings
+        }
         return topicSettings
     }
 

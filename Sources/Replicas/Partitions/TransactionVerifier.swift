@@ -41,7 +41,8 @@ package final class TransactionVerifier {
 
     /// Returns true if the batch must wait for the coordinator. In that case `body` is called later with the result.
     package func hold(
-        _ verification: TransactionVerificationRequest, for partition: Partition, _ body: @escaping (ErrorCode) -> Void
+        _ verification: TransactionVerificationRequest, for partition: Partition,
+        _ body: @escaping (ErrorCode) -> Void
     ) -> Bool {
         let key = Key(partition: partition.key, producer: verification.producer.id)
         guard held[key] == nil else {
@@ -51,11 +52,13 @@ package final class TransactionVerifier {
         guard partition.leader != nil,
             partition.log.producers?.hasOpenTransaction(
                 verification.producer.id, epoch: verification.producer.epoch) != true,
-            verification.addsPartition || context.brokerSettings.flag("transaction.partition.verification.enable")
+            verification.addsPartition
+                || context.brokerSettings.flag("transaction.partition.verification.enable")
         else { return false }
         let timeout = context.brokerSettings.duration("add.partitions.to.txn.retry.backoff.max.ms")
         held[key] = PendingVerification(
-            verification: verification, partition: partition.name, deadline: context.loop.now + timeout,
+            verification: verification, partition: partition.name,
+            deadline: context.loop.now + timeout,
             waiting: [(verification, body)])
         sendRequest(key)
         return true
@@ -70,11 +73,13 @@ package final class TransactionVerifier {
         guard let pending = held[key] else { return }
         held[key]?.isStale = false
         let request = AddPartitionsParams(
-            pending.verification.transactionalID, pending.verification.producer, [pending.partition], clientVersion: 2)
+            pending.verification.transactionalID, pending.verification.producer,
+            [pending.partition], clientVersion: 2)
         guard let verifier = replicaManager.transactionVerifier else {
             return handleResponse(key, .coordinatorNotAvailable)
         }
-        verifier.enlist(request, verifyOnly: !pending.verification.addsPartition) { [weak self] code in
+        verifier.enlist(request, verifyOnly: !pending.verification.addsPartition) {
+            [weak self] code in
             self?.handleResponse(key, code)
         }
     }

@@ -8,11 +8,14 @@ internal import Synchronization
 extension RecordAppender {
     /// Queues `part` and returns true if it must wait for earlier parts or for a later turn.
     func defers(_ part: PartitionProduceRequest, of batch: ShardProduceRequest) -> Bool {
-        guard validationQueue.queueCount > 0 || replicaManager.appendAllowance.work >= AppendWorkBudget.workMax,
+        guard
+            validationQueue.queueCount > 0
+                || replicaManager.appendAllowance.work >= AppendWorkBudget.workMax,
             !part.isDequeued
         else { return false }
         if validationQueue.enqueueIfBlocked(part, of: batch) { return true }
-        guard replicaManager.appendAllowance.work >= AppendWorkBudget.workMax, !replicaManager.appendAllowance.renew(at: context.loop.now)
+        guard replicaManager.appendAllowance.work >= AppendWorkBudget.workMax,
+            !replicaManager.appendAllowance.renew(at: context.loop.now)
         else { return false }
         // An ordinary small produce does not wait for the expensive requests of other clients.
         guard batch.parts.count > 1 || part.weight > AppendWorkBudget.workPerBatch * 16 else {
@@ -36,7 +39,8 @@ extension RecordAppender {
         let workBefore = replicaManager.appendAllowance.work
         defer { replicaManager.appendAllowance.work = workBefore }
         while !validationQueue.isValidating(key) {
-            guard replicaManager.appendAllowance.work - workBefore < AppendWorkBudget.workMax / 4 else {
+            guard replicaManager.appendAllowance.work - workBefore < AppendWorkBudget.workMax / 4
+            else {
                 return scheduleQueue(of: key)
             }
             guard var entry = validationQueue.next(key) else { return }
@@ -46,11 +50,15 @@ extension RecordAppender {
     }
 
     /// Validates a large batch on the directory's background thread, then appends it on the event loop.
-    func validateOffLoop(_ part: PartitionProduceRequest, of batch: ShardProduceRequest, for partition: Partition) {
+    func validateOffLoop(
+        _ part: PartitionProduceRequest, of batch: ShardProduceRequest, for partition: Partition
+    ) {
         validationQueue.open(part.key)
         validationQueue.setValidating(true, part.key)
         let rules = partition.settings.validation(produceVersion: batch.version)
-        let (now, me, node) = (context.loop.wallTime, LoopBound(self, on: context.loop), context.node)
+        let (now, me, node) = (
+            context.loop.wallTime, LoopBound(self, on: context.loop), context.node
+        )
         partition.directory.background.perform {
             var checked = part
             checked.isDequeued = true

@@ -9,11 +9,15 @@ extension RecordAppender {
 
     /// Returns true if a transactional batch must wait for its coordinator. It is appended once the coordinator
     /// confirms.
-    func holdsForVerification(_ part: PartitionProduceRequest, of batch: ShardProduceRequest, for partition: Partition) -> Bool {
+    func holdsForVerification(
+        _ part: PartitionProduceRequest, of batch: ShardProduceRequest, for partition: Partition
+    ) -> Bool {
         guard let verification = part.verification else { return false }
-        return replicaManager.enlistments.hold(verification, for: partition) { [unowned self] code in
+        return replicaManager.enlistments.hold(verification, for: partition) {
+            [unowned self] code in
             guard code == .none else {
-                let rejection = ProducePartitionResult.failure(Self.clientError(code, to: batch.version))
+                let rejection = ProducePartitionResult.failure(
+                    Self.clientError(code, to: batch.version))
                 let outcome = rejectionOutcome(rejection, to: part)
                 batch.operation.runCoalesced { $0.finished(part.index, outcome) }
                 return

@@ -25,16 +25,20 @@ package final class RecordAppender {
         var waiting: [Partition] = []
         for part in batch.parts {
             guard let partition = replicaManager.partitions[part.key] else {
-                outcomes.append((part.index, rejectionOutcome(missingPartitionOutcome(part.key), to: part)))
+                outcomes.append(
+                    (part.index, rejectionOutcome(missingPartitionOutcome(part.key), to: part)))
                 continue
             }
             if defers(part, of: batch) { continue }
-            if let error = replicaManager.isolationError(for: part.key, acks: batch.acknowledgement) {
+            if let error = replicaManager.isolationError(for: part.key, acks: batch.acknowledgement)
+            {
                 context.metrics.produceFailed(topic: partition.name.topic)
                 outcomes.append((part.index, rejectionOutcome(error, to: part)))
                 continue
             }
-            if part.verification != nil, !part.isVerified, holdsForVerification(part, of: batch, for: partition) {
+            if part.verification != nil, !part.isVerified,
+                holdsForVerification(part, of: batch, for: partition)
+            {
                 continue
             }
             switch partition.append(
@@ -50,7 +54,9 @@ package final class RecordAppender {
                 if batch.acknowledgement != .all {
                     partition.uncommittedAckEnd = max(partition.uncommittedAckEnd, required)
                 }
-                guard partition.highWatermark < required, !isLocalAppendSufficient(batch.acknowledgement) else {
+                guard partition.highWatermark < required,
+                    !isLocalAppendSufficient(batch.acknowledgement)
+                else {
                     outcomes.append((part.index, outcome))
                     continue
                 }
@@ -116,7 +122,9 @@ package final class RecordAppender {
 
     private func missingPartitionOutcome(_ key: PartitionKey) -> ProducePartitionResult {
         let result = replicaManager.missingPartitionResult(of: key)
-        if let topic = context.image.topic(key.topicID) { context.metrics.produceFailed(topic: topic.name) }
+        if let topic = context.image.topic(key.topicID) {
+            context.metrics.produceFailed(topic: topic.name)
+        }
         var outcome = ProducePartitionResult.failure(result.error)
         outcome.currentLeader = result.currentLeader
         return outcome

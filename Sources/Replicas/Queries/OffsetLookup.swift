@@ -83,13 +83,16 @@ package enum OffsetLookup {
     ) {
         var large: BatchTimestampSearch?
         let lookupResult = resolve(replicaManager, key, lookup, large: &large)
-        guard let large, let partition = replicaManager.partitions[key] else { return reply(lookupResult) }
+        guard let large, let partition = replicaManager.partitions[key] else {
+            return reply(lookupResult)
+        }
         guard replicaManager.backgroundSearches < backgroundSearchesMax else {
             return reply(PartitionLookupResult(index: lookup.index, error: .leaderNotAvailable))
         }
         replicaManager.backgroundSearches += 1
         let (node, epoch) = (replicaManager.context.node, partition.assigned.leaderEpoch)
-        let resume = LoopBound((replicaManager: replicaManager, reply: reply), on: replicaManager.context.loop)
+        let resume = LoopBound(
+            (replicaManager: replicaManager, reply: reply), on: replicaManager.context.loop)
         partition.directory.background.perform {
             let result = node.largeDecompression.withLock { _ in
                 Result { () throws(LogError) in try large.run() }
@@ -99,8 +102,12 @@ package enum OffsetLookup {
                 replicaManager.backgroundSearches -= 1
                 var lookupResult = PartitionLookupResult(index: lookup.index)
                 // The log may have been truncated since the batch was read.
-                guard let partition = replicaManager.partitions[key], partition.assigned.leaderEpoch == epoch
-                else { return reply(PartitionLookupResult(index: lookup.index, error: .notLeaderOrFollower)) }
+                guard let partition = replicaManager.partitions[key],
+                    partition.assigned.leaderEpoch == epoch
+                else {
+                    return reply(
+                        PartitionLookupResult(index: lookup.index, error: .notLeaderOrFollower))
+                }
                 switch result {
                 case .failure(let error): lookupResult.error = partition.errorCode(reading: error)
                 case .success(let found?): setResult(found, of: partition, lookup, &lookupResult)
@@ -122,7 +129,8 @@ package enum OffsetLookup {
         large: inout BatchTimestampSearch?
     ) -> PartitionLookupResult {
         var lookupResult = PartitionLookupResult(index: lookup.index)
-        guard let first = SpecialTimestamp.firstVersion(of: lookup.timestamp), lookup.version >= first
+        guard let first = SpecialTimestamp.firstVersion(of: lookup.timestamp),
+            lookup.version >= first
         else {
             lookupResult.error = .unsupportedVersion
             return lookupResult
@@ -152,7 +160,8 @@ package enum OffsetLookup {
     }
 
     private static func findOffset(
-        in partition: Partition, _ lookup: PartitionLookup, _ lookupResult: inout PartitionLookupResult
+        in partition: Partition, _ lookup: PartitionLookup,
+        _ lookupResult: inout PartitionLookupResult
     ) throws(LogError) -> BatchTimestampSearch? {
         let log = partition.log
         switch lookup.timestamp {
@@ -174,7 +183,8 @@ package enum OffsetLookup {
             var result = TimestampSearch.finished(nil)
             if let target {
                 result = try log.search(
-                    target, from: lookup.searchStart, decompressedMax: OffloadedValidationQueue.inlineDecompressedBytesMax)
+                    target, from: lookup.searchStart,
+                    decompressedMax: OffloadedValidationQueue.inlineDecompressedBytesMax)
             }
             switch result {
             case .finished(let found): setResult(found, of: partition, lookup, &lookupResult)
@@ -188,7 +198,8 @@ package enum OffsetLookup {
 
     /// Returns a retriable error while a new leader's high watermark may be lower than one that clients have already
     /// seen. Until then the leader cannot report the latest offset or that no record matches (KIP-207).
-    private static func unavailability(of partition: Partition, _ lookup: PartitionLookup) -> ErrorCode?
+    private static func unavailability(of partition: Partition, _ lookup: PartitionLookup)
+        -> ErrorCode?
     {
         let isCurrent =
             lookup.reader.isFollower || partition.leader?.isHighWatermarkCurrent ?? true
@@ -207,7 +218,9 @@ package enum OffsetLookup {
         setResult(found.offset, of: partition, &lookupResult)
     }
 
-    private static func setResult(_ offset: Offset, of partition: Partition, _ lookupResult: inout PartitionLookupResult) {
+    private static func setResult(
+        _ offset: Offset, of partition: Partition, _ lookupResult: inout PartitionLookupResult
+    ) {
         lookupResult.offset = offset.rawValue
         lookupResult.epoch = (partition.log.epoch(at: offset) ?? .none).rawValue
     }

@@ -52,8 +52,11 @@ package enum PartitionQuery<Query: Sendable, Output: Sendable> {
         let bound = LoopBound(gather, on: home.context.loop)
         for (shard, list) in home.context.node.byShard(routed, \.key) {
             home.peers[shard].run { replicaManager in
-                replicaManager.afterAcknowledgedWrites(to: readsHighWatermark ? list.map(\.key) : []) {
-                    Cursor(replicaManager: replicaManager, queries: list, handler: handler) { results in
+                replicaManager.afterAcknowledgedWrites(
+                    to: readsHighWatermark ? list.map(\.key) : []
+                ) {
+                    Cursor(replicaManager: replicaManager, queries: list, handler: handler) {
+                        results in
                         bound.run { gather in
                             for (routed, result) in zip(list, results) {
                                 gather.record(routed.index, result)
@@ -65,7 +68,8 @@ package enum PartitionQuery<Query: Sendable, Output: Sendable> {
         }
     }
 
-    package typealias Handler = @Sendable (ReplicaManager, PartitionKey, Query, @escaping (Output) -> Void) -> Void
+    package typealias Handler =
+        @Sendable (ReplicaManager, PartitionKey, Query, @escaping (Output) -> Void) -> Void
 
     /// The progress of one loop through its partitions.
     private final class Cursor {
@@ -78,7 +82,8 @@ package enum PartitionQuery<Query: Sendable, Output: Sendable> {
         private var isSuspended = false
 
         init(
-            replicaManager: ReplicaManager, queries: [(index: Int, key: PartitionKey, query: Query)],
+            replicaManager: ReplicaManager,
+            queries: [(index: Int, key: PartitionKey, query: Query)],
             handler: @escaping Handler, finish: @escaping ([Output]) -> Void
         ) {
             self.replicaManager = replicaManager
@@ -92,7 +97,8 @@ package enum PartitionQuery<Query: Sendable, Output: Sendable> {
             let first = results.count
             while results.count < queries.count {
                 let position = results.count
-                guard isScheduled && position == first || !replicaManager.context.turns.isSliceOver else {
+                guard isScheduled && position == first || !replicaManager.context.turns.isSliceOver
+                else {
                     replicaManager.context.metrics.network.limitReached(.turnTime)
                     return replicaManager.context.turns.enqueue(isExpensive: position > 0) {
                         self.advance(isScheduled: true)

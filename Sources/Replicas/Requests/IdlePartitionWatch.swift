@@ -14,7 +14,10 @@ final class IdlePartitionWatch: Sendable {
     private let home: LoopBound<any SessionWatchListener>
     private let dead = Atomic(false)
 
-    init(_ key: FetchKey, in sessionID: Int32, isFollower: Bool, on home: LoopBound<any SessionWatchListener>) {
+    init(
+        _ key: FetchKey, in sessionID: Int32, isFollower: Bool,
+        on home: LoopBound<any SessionWatchListener>
+    ) {
         self.key = key
         self.home = home
         self.isFollower = isFollower

@@ -24,7 +24,9 @@ package struct OffloadedValidationQueue {
     private(set) var queueCount = 0
 
     /// Queues `part` if earlier parts of its partition are waiting.
-    mutating func enqueueIfBlocked(_ part: PartitionProduceRequest, of batch: ShardProduceRequest) -> Bool {
+    mutating func enqueueIfBlocked(_ part: PartitionProduceRequest, of batch: ShardProduceRequest)
+        -> Bool
+    {
         guard let count = queues[part.key]?.entries.count, let head = queues[part.key]?.head else {
             return false
         }

@@ -22,7 +22,9 @@ package struct ProducePartitionResult: Sendable {
     /// The leader hint that accompanies NOT_LEADER_OR_FOLLOWER (KIP-951).
     package var currentLeader: FetchPartitionResult.Leader?
 
-    package static func failure(_ error: ErrorCode, _ message: String? = nil) -> ProducePartitionResult {
+    package static func failure(_ error: ErrorCode, _ message: String? = nil)
+        -> ProducePartitionResult
+    {
         var outcome = ProducePartitionResult()
         outcome.error = error
         outcome.message = message
@@ -188,7 +190,9 @@ package struct TransactionVerificationRequest: Equatable, Sendable {
     /// only verifies that.
     package let addsPartition: Bool
 
-    package init(transactionalID: Identifier, producer: TransactionalProducerIdentity, addsPartition: Bool) {
+    package init(
+        transactionalID: Identifier, producer: TransactionalProducerIdentity, addsPartition: Bool
+    ) {
         self.transactionalID = transactionalID
         self.producer = producer
         self.addsPartition = addsPartition

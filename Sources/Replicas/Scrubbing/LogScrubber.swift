@@ -81,7 +81,8 @@ final class LogScrubber {
 
     private func beginRounds() {
         for directory in replicaManager.storage.directories where rounds[directory.id] == nil {
-            let keys = replicaManager.partitionsInOrder.filter { $0.directory === directory }.map(\.key)
+            let keys = replicaManager.partitionsInOrder.filter { $0.directory === directory }.map(
+                \.key)
             rounds[directory.id] = ScrubRound(partitions: keys.reversed())
             // An urgent check may already be running in this directory.
             if runs[directory.id] == nil { scrubNext(in: directory) }
@@ -103,7 +104,8 @@ final class LogScrubber {
     /// Returns the next urgent check in `directory`. Data written since the last checkpoint cannot be checked until the
     /// next checkpoint.
     private func nextUrgent(in directory: LogDirectoryHandle) -> SegmentScrub? {
-        for segment in urgent where replicaManager.partitions[segment.key]?.directory === directory {
+        for segment in urgent where replicaManager.partitions[segment.key]?.directory === directory
+        {
             guard let partition = replicaManager.partitions[segment.key] else { continue }
             let (log, offset) = (partition.log, segment.baseOffset)
             guard offset >= log.logStartOffset, offset < log.logEndOffset else {
@@ -202,7 +204,8 @@ final class LogScrubber {
     }
 
     private func handleStepResult(
-        _ run: SegmentScrub, _ scan: SegmentIntegrityScan, _ outcome: Result<SegmentIntegrityScan.Progress, LogError>
+        _ run: SegmentScrub, _ scan: SegmentIntegrityScan,
+        _ outcome: Result<SegmentIntegrityScan.Progress, LogError>
     ) {
         guard !context.isClosed else { return }
         run.scan = scan
@@ -249,7 +252,8 @@ final class LogScrubber {
         guard case .follower(let leader) = partition.role, partition.settings.cleaning == nil,
             partition.log.cleanedUpTo <= run.scan.baseOffset
         else { return scrubNext(in: partition.directory) }
-        let connections = connections[partition.directory.id] ?? ReplicaConnections(replicaManager.context)
+        let connections =
+            connections[partition.directory.id] ?? ReplicaConnections(replicaManager.context)
         self.connections[partition.directory.id] = connections
         let comparison = SegmentComparison(
             partition, run.scan, leader: leader, replicaManager: replicaManager, over: connections

@@ -28,7 +28,8 @@ final class SegmentComparison {
     private let throttle: (Int, @escaping () -> Void) -> Void
 
     init(
-        _ partition: Partition, _ scan: SegmentIntegrityScan, leader: BrokerID, replicaManager: ReplicaManager,
+        _ partition: Partition, _ scan: SegmentIntegrityScan, leader: BrokerID,
+        replicaManager: ReplicaManager,
         over connections: ReplicaConnections, completion: @escaping (Outcome) -> Void,
         throttle: @escaping (Int, @escaping () -> Void) -> Void
     ) {

@@ -155,13 +155,16 @@ package final class FetchSessionManager: SessionWatchListener {
     }
 
     /// Updates the session after a fetch has completed. Caught-up partitions become idle, and the others become active.
-    package func endFetch(_ context: FetchContext, _ results: [FetchPartitionResult], isFollower: Bool) {
+    package func endFetch(
+        _ context: FetchContext, _ results: [FetchPartitionResult], isFollower: Bool
+    ) {
         guard let session = sessions[context.sessionID], session.endFetch(context) else { return }
         var idle: [(watch: IdlePartitionWatch, since: CaughtUpState)] = []
         for (result, position) in zip(results, context.positions) {
             let known = session.watch(at: position)
             assert(
-                result.records.isEmpty || known?.isDead != false, "new records must wake an idle partition")
+                result.records.isEmpty || known?.isDead != false,
+                "new records must wake an idle partition")
             guard let caughtUpState = result.caughtUpState else {
                 session.wake(position)
                 continue
@@ -169,11 +172,11 @@ package final class FetchSessionManager: SessionWatchListener {
             guard known == nil else { continue }
             let watch = IdlePartitionWatch(
                 session.targets[position].key, in: session.id, isFollower: isFollower,
-                on: LoopBound(self, on: context.loop))
+                on: LoopBound(self, on: self.context.loop))
             session.markIdle(position, with: watch)
             idle.append((watch, caughtUpState))
         }
-        for (owner, idle) in context.node.byShard(idle, \.since.partition) {
+        for (owner, idle) in self.context.node.byShard(idle, \.since.partition) {
             peers[owner].runCoalesced { fetchSessions in
                 for (watch, since) in idle { fetchSessions.registerWatch(watch, since) }
             }
@@ -215,13 +218,17 @@ package final class FetchSessionManager: SessionWatchListener {
     package func recordFetchMetrics(_ topic: FetchResponseEncoder.Topic, isFollower: Bool) {
         let bytes = topic.partitions.reduce(0) { $0 + $1.result.recordBytes }
         // For followers, only bytes are counted.
-        guard bytes > 0 || !isFollower, let name = self.context.topic(topic.reference)?.name else { return }
+        guard bytes > 0 || !isFollower, let name = self.context.topic(topic.reference)?.name else {
+            return
+        }
         context.metrics.read(
             topic: name, bytes: bytes, partitions: topic.partitions.count, isFollower: isFollower)
     }
 
     /// Returns true if a partition's result belongs in the response, and records it as sent in the session.
-    package func recordSent(_ result: FetchPartitionResult, of index: Int, in context: FetchContext) -> Bool {
+    package func recordSent(_ result: FetchPartitionResult, of index: Int, in context: FetchContext)
+        -> Bool
+    {
         guard context.sessionID != 0 else { return true }
         let position = context.positions[index]
         // The session may have been evicted, or changed by a later request, in the meantime.
@@ -230,7 +237,9 @@ package final class FetchSessionManager: SessionWatchListener {
         else { return true }
         // Trimmed records may be unusable for the client, so that partition keeps its turn.
         if !result.records.isEmpty, !result.isTrimmed { session.recordLastServed(position) }
-        if result.divergingEpoch != nil { session.markDiverged(context.targets[index], at: position) }
+        if result.divergingEpoch != nil {
+            session.markDiverged(context.targets[index], at: position)
+        }
         return session.recordSent(result, at: position) || !context.isIncremental
     }
 }

@@ -44,7 +44,9 @@ package final class ClientQuotaManager: Sendable {
     }
 
     /// Consumes one token. Returns false if no token is available.
-    package func tryConsumeOne(of key: Key, rate: Double, burstSeconds: Double, at now: Instant) -> Bool {
+    package func tryConsumeOne(of key: Key, rate: Double, burstSeconds: Double, at now: Instant)
+        -> Bool
+    {
         withBucket(of: key, rate: rate, burstSeconds: burstSeconds, at: now) { bucket in
             guard bucket.tokens >= 1 else { return false }
             bucket.tokens -= 1
@@ -62,7 +64,9 @@ package final class ClientQuotaManager: Sendable {
             let result = body(&bucket)
             state.buckets[key] = bucket
             if state.buckets.count > state.countMax {
-                state.buckets = state.buckets.filter { !$0.value.isFull(at: now, seconds: burstSeconds) }
+                state.buckets = state.buckets.filter {
+                    !$0.value.isFull(at: now, seconds: burstSeconds)
+                }
                 state.countMax = max(Self.evictionThreshold, state.buckets.count * 2)
             }
             return result

@@ -34,7 +34,9 @@ package final class NetworkMetrics {
     package func limitReached(_ limit: RequestLimit) { limits[limit]?.add() }
 
     /// Records the total time from a request's arrival to its response, including waits for replicas or records.
-    package func requestCompleted(_ api: ApiKey, isFollower: Bool, latency: Duration, at now: Instant) {
+    package func requestCompleted(
+        _ api: ApiKey, isFollower: Bool, latency: Duration, at now: Instant
+    ) {
         let key = Int32(api.rawValue) << 1 | (isFollower ? 1 : 0)
         if let histogram = times[key] {
             histogram.record(latency, at: now)
@@ -110,8 +112,14 @@ package final class ListenerMetrics {
     }
 
     package func requestRejected() { rejectedFrames.add() }
-    package func connectionRejected(_ reason: ConnectionRejection) { rejectedConnections[reason]?.add() }
-    package func authenticationSucceeded(isReauthentication: Bool) { (isReauthentication ? reauthentications : authentications).add() }
-    package func authenticationFailed(isReauthentication: Bool) { (isReauthentication ? failedReauthentications : failedAuthentications).add() }
+    package func connectionRejected(_ reason: ConnectionRejection) {
+        rejectedConnections[reason]?.add()
+    }
+    package func authenticationSucceeded(isReauthentication: Bool) {
+        (isReauthentication ? reauthentications : authentications).add()
+    }
+    package func authenticationFailed(isReauthentication: Bool) {
+        (isReauthentication ? failedReauthentications : failedAuthentications).add()
+    }
     package func sessionExpired() { sessionsExpired.add() }
 }

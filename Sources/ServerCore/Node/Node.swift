@@ -71,7 +71,8 @@ public final class Node: Sendable {
     }
 
     package init(
-        configuration: NodeConfiguration, world: NodeEnvironment, clusterID: String, logging: Logging,
+        configuration: NodeConfiguration, world: NodeEnvironment, clusterID: String,
+        logging: Logging,
         metrics: Metrics, security: NodeSecurity,
         processStats: @escaping @Sendable () -> ProcessStats? = { nil }
     ) {
@@ -194,7 +195,9 @@ package final class SharedLeaseExpiry: Sendable {
         isHeld(at: now) || now.nanoseconds < renewalDeadline.load(ordering: .acquiring)
     }
 
-    package func isHeld(at now: Instant) -> Bool { now.nanoseconds < expiry.load(ordering: .acquiring) }
+    package func isHeld(at now: Instant) -> Bool {
+        now.nanoseconds < expiry.load(ordering: .acquiring)
+    }
 }
 
 extension Node {

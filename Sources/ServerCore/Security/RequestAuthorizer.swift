@@ -76,7 +76,9 @@ extension RequestAuthorizer? {
     }
 
     /// Whether the client may describe a topic that it named. A denial is logged.
-    package func mayDescribe(topic name: Identifier) -> Bool { self?.authorize(.describe, .topic, name) ?? true }
+    package func mayDescribe(topic name: Identifier) -> Bool {
+        self?.authorize(.describe, .topic, name) ?? true
+    }
 
     /// Whether the client may learn of all of `topics`.
     package func canSee(topics: @autoclosure () -> [Identifier]) -> Bool {

@@ -50,7 +50,8 @@ package final class ShardContext {
     /// Replaces the dynamic broker configs with those in `image`.
     package func reloadBrokerSettings() {
         let problems = brokerSettings.replaceDynamic(
-            clusterDefault: dynamicConfigs(of: ""), perBroker: dynamicConfigs(of: "\(nodeID.rawValue)"))
+            clusterDefault: dynamicConfigs(of: ""),
+            perBroker: dynamicConfigs(of: "\(nodeID.rawValue)"))
         if index == 0 {
             for problem in problems { node.log.warn("dynamicConfigIgnored", ["cause": problem]) }
             node.security.settingsChanged(brokerSettings)

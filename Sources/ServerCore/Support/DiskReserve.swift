@@ -74,7 +74,9 @@ package final class DiskReserve: Sendable {
     }
 
     /// Runs `write`. If it runs out of space, releases the reserve and retries once.
-    package func withFallback<Result>(_ write: () throws(LogError) -> Result) throws(LogError) -> Result {
+    package func withFallback<Result>(_ write: () throws(LogError) -> Result) throws(LogError)
+        -> Result
+    {
         do throws(LogError) {
             return try write()
         } catch {

@@ -57,7 +57,8 @@ struct MetadataPublisherTests {
         let log = try PartitionLog.open(
             TopicPartition("orders", 0), topicID: key.topicID, in: "/data/orders-0", on: disk,
             now: .none)
-        shard.replicaManager.placement.adopt(LoadedLog(key: key, log: log, directory: directory, highWatermark: .zero))
+        shard.replicaManager.placement.adopt(
+            LoadedLog(key: key, log: log, directory: directory, highWatermark: .zero))
     }
 
     private func position(_ offset: Offset) -> MetadataPosition {
@@ -92,7 +93,9 @@ struct MetadataPublisherTests {
         publisher.loaded([], endingAt: position(10))
         publisher.registered(at: BrokerEpoch(13))
         publisher.committed([], endingAt: position(12))
-        #expect(shard.replicaManager.partitions[key] != nil, "Later records may still create the topic.")
+        #expect(
+            shard.replicaManager.partitions[key] != nil, "Later records may still create the topic."
+        )
         publisher.committed([], endingAt: position(13))
         #expect(shard.replicaManager.partitions[key] == nil)
     }
@@ -119,7 +122,9 @@ struct MetadataPublisherTests {
         #expect(!disk.exists("/data/old-0"))
         let left = try disk.list("/data").map(\.name).filter { $0.hasPrefix("old-0.") }
         #expect(left.count == 1 && left.allSatisfy { $0.hasSuffix(way > 0 ? "-delete" : "-stray") })
-        #expect(shard.replicaManager.placement.unplaceable.isEmpty && shard.replicaManager.placement.unreadable.isEmpty)
+        #expect(
+            shard.replicaManager.placement.unplaceable.isEmpty
+                && shard.replicaManager.placement.unreadable.isEmpty)
         #expect(directory.hasStaleCheckpoints(name))
     }
 

@@ -10,7 +10,7 @@ extension ControlPlane: ControlPlaneClient {
         directoryAssignments.assign(key, to: directory)
     }
 
-    package func requestCheckpoints() { requestCheckpoints?() }
+    package func requestCheckpoints() { checkpointsRequested?() }
 
     package func fail(_ message: String) { failed?(message) }
 
